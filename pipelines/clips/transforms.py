@@ -22,9 +22,10 @@ from torch.nn import functional
 
 from pipelines.io.arrays import FloatArray
 from pipelines.settings.clips import ClipConfig
+from pipelines.video.frame_store import CroppableFrame
 
-# RGB frames, as one array or a sequence of arrays.
-Frames = NDArray[np.uint8] | Sequence[NDArray[np.uint8]]
+# RGB frames, as one array or a sequence.
+Frames = NDArray[np.uint8] | Sequence[CroppableFrame]
 # Added to the divisor when standardising flow, so that noise in static clips is not amplified.
 FLOW_NOISE_PX = 0.01
 # Crop attempts before falling back to a centre crop, as in torchvision.
@@ -168,13 +169,31 @@ def rgb_clips(
 ) -> NDArray[np.uint8]:
     """Crop, flip and resize RGB clips to raw clips of `side` px."""
     raw = np.empty((len(clips), 3, len(clips[0]), side, side), np.uint8)
-    for planes, clip, crop in zip(raw, clips, crops, strict=True):
-        # OpenCV splits and flips far faster than NumPy.
-        window = resized_window(clip, crop, side)
-        cv2.split(window.reshape(-1, side, 3), list(planes.reshape(3, -1, side)))
-        if crop.is_flipped:
-            _flip(planes)
+    for crop in dict.fromkeys(crops):
+        # Test clips overlap, and short videos repeat frames. Each is transformed once.
+        frames_by_clip = {n: [*clip] for n, clip in enumerate(clips) if crops[n] == crop}
+        unique = {id(frame): frame for clip in frames_by_clip.values() for frame in clip}
+        if len(unique) == len(frames_by_clip) * len(clips[0]):
+            for number, clip in frames_by_clip.items():
+                _transform_into(raw[number], clip, crop)
+            continue
+        planes = np.empty((3, len(unique), side, side), np.uint8)
+        _transform_into(planes, [*unique.values()], crop)
+        positions = {identity: position for position, identity in enumerate(unique)}
+        for number, clip in frames_by_clip.items():
+            indices = [positions[id(frame)] for frame in clip]
+            planes.take(indices, axis=1, out=raw[number], mode="clip")  # "raise" would buffer.
     return raw
+
+
+def _transform_into(planes: NDArray[np.uint8], frames: Frames, crop: Crop | Window) -> None:
+    """Crop, resize and flip T frames into contiguous `planes` (3, T, S, S)."""
+    side = planes.shape[-1]
+    # OpenCV splits and flips far faster than NumPy.
+    window = resized_window(frames, crop, side)
+    cv2.split(window.reshape(-1, side, 3), list(planes.reshape(3, -1, side)))
+    if crop.is_flipped:
+        _flip(planes)
 
 
 def _flip(values: NDArray[Any]) -> None:

@@ -320,10 +320,9 @@ class EdgeStore(ShardReader):
         shard, shape = self.locate(video_id).shard, self.sizes[video_id]
         if self.has_codec(video_id, "jpeg"):
             kind = MAP_KINDS[self.kind]
-            packets = self.packets(video_id, "jpeg", int(run[0]), int(run[-1]) + 1)
-            wanted = [packets[row] for row in run - run[0]]
+            packets = self.packets(video_id, "jpeg", run.tolist())
             with self.damage(shard):
-                return motion_jpeg.decompress(wanted, (kind.num_channels, *shape), kind.dtype)
+                return motion_jpeg.decompress(packets, (kind.num_channels, *shape), kind.dtype)
         first, length = self._first_values[video_id], self._num_values(video_id)
         start, stop = first + int(run[0]) * length, first + int(run[-1] + 1) * length
         values = self.stored(shard, "values", start, stop)

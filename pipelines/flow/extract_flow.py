@@ -183,10 +183,9 @@ class FlowStore(ShardReader):
         shard, first, _ = self.locate(video_id)
         start, stop = int(run[0]), int(run[-1]) + 1
         if self.has_codec(video_id, "jpeg"):
-            packets = self.packets(video_id, "jpeg", start, stop)
-            wanted = [packets[row] for row in run - start]
+            packets = self.packets(video_id, "jpeg", run.tolist())
             with self.damage(shard):
-                return motion_jpeg.decompress(wanted, (2, *self.size), np.int16)
+                return motion_jpeg.decompress(packets, (2, *self.size), np.int16)
         block = self.stored(shard, "fields", first + start, first + stop)
         return (block[row] for row in run - run[0])
 

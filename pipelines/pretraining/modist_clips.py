@@ -24,7 +24,7 @@ from torch.utils.data import Dataset
 
 from pipelines.clips.clip_dataset import ClipReader, Item, SampleKey
 from pipelines.clips.sampling import ClipFrames, clip_frames, last_start, random_starts
-from pipelines.clips.transforms import Crop, Window, random_crop, random_window
+from pipelines.clips.transforms import Crop, Frames, Window, random_crop, random_window
 from pipelines.flow.edge_store import MAP_KINDS, CodeArray, EdgeStore
 from pipelines.io.arrays import IntArray
 from pipelines.io.errors import ConfigError, ContractError
@@ -274,7 +274,7 @@ def random_deviation(rng: np.random.Generator, config: BlurConfig) -> float:
 
 
 def resized_crop(
-    frames: Sequence[NDArray[np.uint8]] | NDArray[np.uint8],
+    frames: Frames,
     window: Window,
     side: int,
     deviation: float = 0.0,

@@ -12,6 +12,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import NamedTuple
 
+import cv2
 import numpy as np
 import torch
 from torch import Tensor
@@ -295,10 +296,12 @@ class FrameDataset(Dataset[Item]):
         image = resized(image, *short_side_size(height, width, side))
         num_positions = np.array(image.shape[:2]) - side + 1
         corners = rng.integers(0, num_positions, (self._num_crops, 2)).tolist()
-        squares = np.stack([image[top : top + side, left : left + side] for top, left in corners])
+        squares = np.empty((self._num_crops, 3, side, side), np.uint8)
+        for planes, (top, left) in zip(squares, corners, strict=True):
+            cv2.split(image[top : top + side, left : left + side], list(planes))
         item = {
             "video_id": video_id,
-            "image": torch.from_numpy(np.ascontiguousarray(squares.transpose(0, 3, 1, 2))),
+            "image": torch.from_numpy(squares),
             "frame_index": torch.tensor(frame_index),
         }
         return item | key.entries()

@@ -29,6 +29,11 @@ from pipelines.video.ragged_store import (
 )
 
 VERSION = 1
+# libjpeg takes a slower path within this distance of its buffer's end.
+JPEG_LOOKAHEAD_BYTES = 3072
+
+# `frame[rows, columns]` is an RGB crop (H, W, 3), which must not be modified.
+CroppableFrame = FrameArray | h264.YuvFrame
 
 
 class FrameLayout(ShardLayout):
@@ -152,10 +157,13 @@ class FrameStore(ShardReader):
         pictures = self.rows(video_id, rows)
         return np.array(pictures, np.uint8).reshape(-1, *self.sizes[video_id], 3)
 
-    def pictures(self, video_id: str, frame_indices: IntArray) -> list[FrameArray]:
-        """Return the frames as a list of (H, W, 3) arrays, which must not be modified."""
-        num_frames = self.locate(video_id).num_rows
-        return self.rows(video_id, checked_rows(frame_indices, num_frames, video_id).tolist())
+    def pictures(self, video_id: str, frame_indices: IntArray) -> Sequence[CroppableFrame]:
+        """Return frames to crop from, in the requested order."""
+        rows = checked_rows(frame_indices, self.locate(video_id).num_rows, video_id).tolist()
+        if not rows or self._is_caching or not self.has_codec(video_id, "h264"):
+            return self.rows(video_id, rows)
+        frames = self._decode_h264(video_id, sorted(set(rows)))
+        return [frames[row] for row in rows]
 
     def times(self, video_id: str) -> NDArray[np.float64]:
         """Return each frame's time in seconds since the video's first frame, shape (T,)."""
@@ -166,24 +174,22 @@ class FrameStore(ShardReader):
                 return np.arange(count) / self.fps[video_id]
             return np.asarray(file["seconds"][first : first + count], np.float64)
 
+    def _decode_h264(self, video_id: str, rows: Sequence[int]) -> dict[int, h264.YuvFrame]:
+        packets = self.packets(video_id, "h264", h264.needed_frames(rows))
+        with self.damage(self.locate(video_id).shard):
+            return h264.decode(packets, rows, self.sizes[video_id])
+
     def _read_run(self, video_id: str, run: IntArray) -> FrameArray:
-        shard, first, _ = self.locate(video_id)
         rows = run.tolist()
         if self.has_codec(video_id, "h264"):
-            start = h264.key_frame_of(rows[0])
-            packets = self.packets(video_id, "h264", start, rows[-1] + 1)
-            with self.damage(shard):
-                return h264.decode(packets, (run - start).tolist(), self.sizes[video_id])
-        ends = self.stored(shard, "jpeg_offsets", first + rows[0], first + rows[-1] + 2).tolist()
-        packed = self.stored(shard, "jpeg", ends[0], ends[-1])
+            return np.array([yuv[:, :] for yuv in self._decode_h264(video_id, rows).values()])
+        packets = self.packets(video_id, "jpeg", rows, JPEG_LOOKAHEAD_BYTES)
         frames = np.empty((len(rows), *self.sizes[video_id], 3), np.uint8)
-        with self.damage(shard):
-            for row, frame in zip(rows, frames, strict=True):
+        with self.damage(self.locate(video_id).shard):
+            for row, packet, frame in zip(rows, packets, frames, strict=True):
                 try:
-                    # Same result as cv2.imdecode, but faster. The slice includes the following
-                    # frames because libjpeg slows down near the end of its buffer.
-                    file = packed[ends[row - rows[0]] - ends[0] :]
-                    decoded = simplejpeg.decode_jpeg(file, buffer=frame)
+                    # Same result as cv2.imdecode, but faster.
+                    decoded = simplejpeg.decode_jpeg(packet, buffer=frame)
                 except ValueError as error:
                     raise OSError(f"frame {row} cannot be decoded: {error}") from error
                 if decoded.shape != frame.shape:

@@ -1,5 +1,7 @@
 """H.264 with random access: one packet per frame, frequent key frames and no B-frames."""
 
+import functools
+import threading
 from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
 from itertools import groupby
@@ -63,34 +65,61 @@ def key_frame_of(frame_index: int) -> int:
     return frame_index - frame_index % KEY_INTERVAL
 
 
-def decode(packets: Sequence[Packet], wanted: Sequence[int], size: tuple[int, int]) -> FrameArray:
-    """Decode the sorted `wanted` indices of packets that start at a key frame, to (T, H, W, 3)."""
+def needed_frames(wanted: Sequence[int]) -> list[int]:
+    """Return the frames that must be decoded for some sorted ones.
+
+    >>> needed_frames([1, 2, 17])
+    [0, 1, 2, 16, 17]
+    """
+    groups = groupby(wanted, key_frame_of)
+    return [index for key_frame, group in groups for index in range(key_frame, max(group) + 1)]
+
+
+class YuvFrame:
+    """A decoded frame. `frame[rows, columns]` converts only that crop to RGB (H, W, 3)."""
+
+    def __init__(self, frame: av.VideoFrame, size: tuple[int, int]) -> None:
+        height, width = self._size = size
+        if (frame.height, frame.width) != (height + height % 2, width + width % 2):
+            raise OSError(f"a frame has {frame.height} x {frame.width} px, expected {size}")
+        self._planes = [
+            np.ndarray((plane.height, plane.line_size), np.uint8, memoryview(plane))
+            for plane in frame.planes
+        ]
+
+    def __getitem__(self, crop: tuple[slice, slice]) -> FrameArray:
+        top, bottom, _ = crop[0].indices(self._size[0])
+        left, right, _ = crop[1].indices(self._size[1])
+        # Each chroma sample covers 2 x 2 px.
+        rows, columns = slice(top // 2, (bottom + 1) // 2), slice(left // 2, (right + 1) // 2)
+        luma, blue, red = self._planes
+        luma = luma[2 * rows.start : 2 * rows.stop, 2 * columns.start : 2 * columns.stop]
+        chroma = cv2.merge([blue[rows, columns], red[rows, columns]])
+        # FFmpeg's fast conversion would darken by 0.9 grey levels.
+        rgb = np.asarray(cv2.cvtColorTwoPlane(luma, chroma, cv2.COLOR_YUV2RGB_NV12), np.uint8)
+        return rgb[top % 2 : top % 2 + bottom - top, left % 2 : left % 2 + right - left]
+
+
+def decode(
+    packets: Sequence[Packet], wanted: Sequence[int], size: tuple[int, int]
+) -> dict[int, YuvFrame]:
+    """Decode the sorted `wanted` frames from the packets of their `needed_frames`."""
+    decoder = _decoder(threading.get_ident(), size)
+    decoder.flush_buffers()
+    frames, wanted_set = {}, set(wanted)
+    for index, packet in zip(needed_frames(wanted), packets, strict=True):
+        try:
+            (frame,) = decoder.decode(av.Packet(packet.tobytes()))
+        except (av.FFmpegError, ValueError) as error:
+            raise OSError(f"a frame cannot be decoded: {error}") from error
+        if index in wanted_set:
+            frames[index] = YuvFrame(frame, size)
+    return frames
+
+
+@functools.lru_cache(maxsize=4)
+def _decoder(thread_id: int, size: tuple[int, int]) -> VideoCodecContext:
+    """Return a thread's decoder for one size. Setting one up takes as long as two frames."""
     decoder = av.CodecContext.create("h264", "r")
     decoder.thread_count = 1
-    height, width = size
-    frames = np.empty((len(wanted), height + height % 2, width + width % 2, 3), np.uint8)
-    outputs = dict(zip(wanted, frames, strict=True))
-    for key_frame, indices in groupby(wanted, key_frame_of):
-        for index in range(key_frame, max(indices) + 1):
-            try:
-                (frame,) = decoder.decode(av.Packet(packets[index].tobytes()))
-            except (av.FFmpegError, ValueError) as error:
-                raise OSError(f"a frame cannot be decoded: {error}") from error
-            if index in outputs:
-                _to_rgb(frame, outputs[index])
-    return frames[:, :height, :width]
-
-
-def _to_rgb(frame: av.VideoFrame, rgb: FrameArray) -> None:
-    """Convert into `rgb` with OpenCV; FFmpeg's fast conversion would darken by 0.9 grey levels."""
-    height, width, _ = rgb.shape
-    if (frame.height, frame.width) != (height, width):
-        raise OSError(f"a frame has {frame.height} x {frame.width} px, expected {height} x {width}")
-    # This is `frame.to_ndarray()` with one copy instead of two.
-    planes, start = np.empty(height * width * 3 // 2, np.uint8), 0
-    for plane in frame.planes:
-        shape = plane.height, plane.width
-        rows = np.ndarray(shape, np.uint8, memoryview(plane), strides=(plane.line_size, 1))
-        planes[start : start + rows.size].reshape(shape)[:] = rows
-        start += rows.size
-    cv2.cvtColor(planes.reshape(-1, width), cv2.COLOR_YUV2RGB_I420, rgb)
+    return decoder

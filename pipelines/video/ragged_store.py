@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from functools import cached_property
-from itertools import islice, pairwise
+from itertools import islice
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, NamedTuple
 from weakref import WeakSet
@@ -81,7 +81,7 @@ class ShardReader(ABC):
     offsets: ClassVar[str]  # name of the offsets dataset
     cached_chunks: ClassVar[dict[str, int]]  # HDF5 chunk cache size per dataset, in chunks
     bytes_per_pixel: int  # of a decoded row
-    max_gap_rows: ClassVar[int] = 7  # Rows separated by at most this gap are read in one call.
+    max_gap_rows: ClassVar[int] = 7  # Lossless rows with at most this gap are read in one call.
     _readers: ClassVar["WeakSet[ShardReader]"] = WeakSet()  # These share `MAX_OPEN_SHARDS`.
     # By process id. A forked loader worker inherits CUDA's files, and four for each earlier worker.
     _num_other_files: ClassVar[dict[int, int]] = {}
@@ -124,18 +124,26 @@ class ShardReader(ABC):
                 video = np.array([*self._read_run(video_id, np.arange(location.num_rows))])
                 self._cache.put(video_id, video)
             return [video[row] for row in wanted]
-        is_caching = self._cached_share >= MIN_CACHED_SHARE
         cached = {
             row: self._cache.get((location.shard, location.first_row + row)) for row in wanted
         }
         by_row = {row: values for row, values in cached.items() if values is not None}
         if missing := sorted(cached.keys() - by_row.keys()):
-            for run in contiguous_runs(np.array(missing), self.max_gap_rows):
+            for run in self._runs(video_id, np.array(missing)):
                 for row, values in zip(run.tolist(), self._read_run(video_id, run), strict=True):
                     by_row[row] = values
-                    if is_caching:
+                    if self._is_caching:
                         self._cache.put((location.shard, location.first_row + row), values)
         return [by_row[row] for row in wanted]
+
+    def _runs(self, video_id: str, rows: IntArray) -> list[IntArray]:
+        if self.has_codec(video_id, "jpeg") or self.has_codec(video_id, "h264"):
+            return [rows]  # `packets` skips the gaps.
+        return contiguous_runs(rows, self.max_gap_rows)
+
+    @cached_property
+    def _is_caching(self) -> bool:
+        return self._cached_share >= MIN_CACHED_SHARE
 
     @cached_property
     def _cached_share(self) -> float:
@@ -145,7 +153,7 @@ class ShardReader(ABC):
 
     @abstractmethod
     def _read_run(self, video_id: str, run: IntArray) -> Iterable[Row]:
-        """Read sorted, nearby rows of a video in one call."""
+        """Read sorted rows of a video, as `_runs` has grouped them."""
 
     def stored(self, shard: int, name: str, start: int, stop: int) -> Row:
         """Read rows [start, stop) of a dataset, raising a ContractError if any are missing."""
@@ -159,12 +167,31 @@ class ShardReader(ABC):
         """Return whether a video's rows are packets of this codec."""
         return codec in self._chunk_bytes[self.locate(video_id).shard]
 
-    def packets(self, video_id: str, codec: str, start: int, stop: int) -> list[Packet]:
-        """Read rows [start, stop) of a video, as `PacketWriter` has stored them."""
+    def packets(
+        self, video_id: str, codec: str, rows: Sequence[int], num_extra_bytes: int = 0
+    ) -> list[Packet]:
+        """Read sorted rows of a video, each with up to `num_extra_bytes` of the following data.
+
+        HDF5 reads and checks whole chunks, so one call covers all rows in adjacent chunks.
+        """
         shard, first, _ = self.locate(video_id)
-        offsets = self.stored(shard, f"{codec}_offsets", first + start, first + stop + 1)
-        packed = self.stored(shard, codec, int(offsets[0]), int(offsets[-1]))
-        return [packed[begin:end] for begin, end in pairwise((offsets - offsets[0]).tolist())]
+        offsets = self.stored(shard, f"{codec}_offsets", first + rows[0], first + rows[-1] + 2)
+        bounds = offsets.tolist()
+        groups: list[list[tuple[int, int]]] = []
+        last_chunk = 0
+        for row in rows:
+            start = bounds[row - rows[0]]
+            stop = min(bounds[row - rows[0] + 1] + num_extra_bytes, bounds[-1])
+            if not groups or start // CHUNK_BYTES > last_chunk + 1:
+                groups.append([])
+            groups[-1].append((start, stop))
+            last_chunk = stop // CHUNK_BYTES
+        packets = []
+        for spans in groups:
+            origin = spans[0][0]
+            packed = self.stored(shard, codec, origin, spans[-1][1])
+            packets += [packed[start - origin : stop - origin] for start, stop in spans]
+        return packets
 
     def dataset(self, shard: int, name: str) -> Any:  # noqa: ANN401 - h5py is untyped
         """Return a shard's dataset, opening the shard in this process if needed."""

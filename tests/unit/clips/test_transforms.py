@@ -157,3 +157,12 @@ def test_a_random_resized_crop_has_its_ranges_and_the_pixels_of_pil(seed):
     image = Image.fromarray(frames[0]).crop((left, top, left + width, top + height))
     expected = np.array(image.resize((32, 32), Image.Resampling.BILINEAR), int)
     np.testing.assert_allclose(resized_window(frames, crop, 32)[0], expected, atol=1)
+
+
+def test_clips_that_share_frames_equal_those_transformed_alone():
+    a, b, c = np.random.default_rng(0).integers(256, size=(3, 12, 16, 3), dtype=np.uint8)
+    clips = [[a, b, c], [c, c, a], [b, c, c]]
+    crops = [Crop(1, 2, 9, True), Crop(0, 0, 6, False), Crop(1, 2, 9, True)]
+
+    for raw, clip, crop in zip(rgb_clips(clips, crops, 6), clips, crops, strict=True):
+        np.testing.assert_array_equal(raw, rgb_clips([np.array(clip)], [crop], 6)[0])

@@ -168,3 +168,22 @@ def test_the_flow_of_h264_frames_is_that_of_the_video(tmp_path, make_video):
     make_video(video, num_frames=4)
     with pytest.raises(ContractError, match="6 frames"):
         run_command(extract_flow, **arguments, out=out)
+
+
+def test_a_crop_of_h264_has_the_pixels_of_the_whole_frame(tmp_path):
+    store, rng = write(tmp_path / "a.h5", "frames")([tmp_path / "a.h5"]), np.random.default_rng(0)
+    whole, wanted = store.read("long", np.arange(70)), rng.integers(70, size=100)
+
+    for index, frame in zip(wanted, store.pictures("long", wanted), strict=True):
+        crop = tuple(slice(*sorted(rng.choice(side + 1, 2, replace=False))) for side in SIZE)
+        np.testing.assert_array_equal(frame[crop], whole[index][crop])
+
+
+@every_kind
+def test_rows_in_distant_chunks_are_read_apart(tmp_path, monkeypatch, kind):
+    monkeypatch.setattr("pipelines.video.ragged_store.CHUNK_BYTES", 256)
+    store, wanted = write(tmp_path / "a.h5", kind)([tmp_path / "a.h5"]), np.array([69, 1, 2, 33])
+
+    whole = store.read("long", np.arange(70))
+
+    np.testing.assert_array_equal(store.read("long", wanted), whole[wanted])

@@ -5,7 +5,7 @@ import pickle
 import pytest
 from torch.utils.data import DataLoader
 
-from pipelines.clips import clip_dataset
+from pipelines.clips import loader as loader_module
 
 
 @pytest.fixture(autouse=True)
@@ -15,4 +15,4 @@ def pickled_datasets(monkeypatch):
     def loader(dataset, **options):
         return DataLoader(pickle.loads(pickle.dumps(dataset)), **options)
 
-    monkeypatch.setattr(clip_dataset, "DataLoader", loader)
+    monkeypatch.setattr(loader_module, "DataLoader", loader)

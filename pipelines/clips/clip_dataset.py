@@ -1,4 +1,4 @@
-"""PyTorch datasets and loaders of video clips; all randomness comes from explicit seeds.
+"""PyTorch datasets of video clips; all randomness comes from explicit seeds.
 
 Shapes: B videos per batch, R clips per video, T frames per clip, S x S px.
 
@@ -17,8 +17,6 @@ All modalities of a clip share frames, crop and flip. Flow fields start at the c
 
 import functools
 import hashlib
-import os
-import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -27,7 +25,7 @@ import cv2
 import msgspec
 import numpy as np
 import torch
-from torch.utils.data import DataLoader, Dataset, default_collate, default_convert
+from torch.utils.data import Dataset
 
 from pipelines.clips.sampling import ClipFrames, clip_frames, random_starts, uniform_starts
 from pipelines.clips.transforms import (
@@ -45,7 +43,6 @@ from pipelines.clips.transforms import (
 from pipelines.flow.edge_store import MAP_KINDS, EdgeStore
 from pipelines.flow.extract_flow import UNITS_PER_PX, FlowStore
 from pipelines.io.arrays import FloatArray, IntArray
-from pipelines.io.errors import MachineError
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.evaluation import ViewsConfig
 from pipelines.video.frame_store import FrameReader, FrameStore
@@ -336,80 +333,3 @@ def step_batches(
             sample_seed = np.random.SeedSequence([seed, number]).generate_state(1, np.uint64)
             keys.append(SampleKey(int(permutation(epoch)[position]), int(sample_seed[0])))
         yield keys
-
-
-# A loader fails if a batch takes longer, since PyTorch would wait for ever for one that was lost.
-LOADER_TIMEOUT_SECONDS = 3600
-
-
-def num_workers() -> int:
-    """Return the number of loader workers, which the workflow derives from the job's cores."""
-    return int(os.environ.get("PIPELINE_NUM_WORKERS") or 0)
-
-
-def build_loader(
-    dataset: Dataset[Item],
-    batches: Iterable[list[SampleKey]],
-    num_workers: int,
-    seed: int,
-    pin_memory: bool = False,
-) -> DataLoader[Item]:
-    """Build a training loader for a dataset indexed by `SampleKey`.
-
-    The loader has its own generator, seeded with `seed`, and leaves torch's global RNG untouched.
-    """
-    options = _workers(num_workers, seed, default_collate)
-    return DataLoader(dataset, batch_sampler=batches, pin_memory=pin_memory, **options)
-
-
-def build_view_loader(
-    dataset: Dataset[Item],
-    num_workers: int,
-    keys: Sequence[SampleKey] | None = None,
-    pin_memory: bool = False,
-) -> DataLoader[Item]:
-    """Build an unbatched loader, in the order of `keys` if given."""
-    options = _workers(num_workers, 0, default_convert)
-    return DataLoader(dataset, batch_size=None, sampler=keys, pin_memory=pin_memory, **options)
-
-
-def _workers(num_workers: int, seed: int, collate: Callable[[Any], Item]) -> dict[str, Any]:
-    """Return the DataLoader's worker options; with 0 workers it loads in the main process."""
-    if num_workers:
-        # OpenCV's thread pool does not survive a fork, and a worker's first `cv2.setNumThreads`
-        # would deadlock waiting for it.
-        cv2.setNumThreads(1)
-    return {
-        "num_workers": num_workers,
-        # Python 3.14 would use a fork server, whose workers outlive a job that is killed.
-        "multiprocessing_context": "fork" if num_workers and sys.platform == "linux" else None,
-        "generator": torch.Generator().manual_seed(seed),
-        "worker_init_fn": _limit_threads,
-        "collate_fn": functools.partial(_in_shared_memory, collate) if num_workers else collate,
-        "timeout": LOADER_TIMEOUT_SECONDS if num_workers else 0,
-    }
-
-
-def _in_shared_memory(collate: Callable[[Any], Item], items: Item | list[Item]) -> Item:
-    """Collate a worker's batch, and move it to shared memory.
-
-    Otherwise the worker's sending thread moves it, and drops the batch if there is no room.
-    """
-    try:
-        batch = collate(items)
-        for value in batch.values():
-            if isinstance(value, torch.Tensor):
-                value.share_memory_()  # type: ignore[no-untyped-call]
-    except RuntimeError as error:
-        if "</torch_" not in str(error):  # PyTorch's name of a file in shared memory.
-            raise
-        raise MachineError(
-            f"a data loader worker got no shared memory for its batch ({error}); enlarge /dev/shm "
-            "(in Docker, with --ipc=host), or lower compute.num_workers"
-        ) from None
-    return batch
-
-
-def _limit_threads(worker: int) -> None:
-    cv2.setNumThreads(1)
-    torch.set_num_threads(1)

@@ -17,10 +17,9 @@ from torch.utils.data import Dataset
 from pipelines.clips.clip_dataset import (
     ClipReader,
     Item,
-    build_view_loader,
     normalise_clips,
-    num_workers,
 )
+from pipelines.clips.loader import load_items, num_workers
 from pipelines.clips.sampling import dense_starts
 from pipelines.flow.extract_flow import FlowStore
 from pipelines.io.arrays import IntArray
@@ -59,7 +58,7 @@ def main(args: ExtractFeatures) -> None:
     flow = None if frames else FlowStore([args.shard])
     reader = ClipReader(frames, flow, args.clips, label=None)
     model.eval().to(device())
-    batches = build_view_loader(
+    batches = load_items(
         DenseClips(reader, args.features), num_workers(), pin_memory=device().type == "cuda"
     )
     by_video = itertools.groupby(batches, itemgetter("video_id"))

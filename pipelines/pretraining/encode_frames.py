@@ -11,7 +11,7 @@ import numpy as np
 import torch
 from torchvision.transforms.v2.functional import center_crop
 
-from pipelines.clips.clip_dataset import num_workers
+from pipelines.clips.loader import num_workers
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import run
 from pipelines.io.features_store import FeatureStore, VideoFeatures, write_features

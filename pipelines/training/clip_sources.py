@@ -18,13 +18,11 @@ from pipelines.clips.clip_dataset import (
     LabelFunction,
     SampleKey,
     ViewDataset,
-    build_loader,
-    build_view_loader,
     normalise_clips,
-    num_workers,
     step_batches,
 )
 from pipelines.clips.colour import network_input
+from pipelines.clips.loader import load_batches, load_items, num_workers
 from pipelines.clips.sampling import random_starts, span, tuple_span
 from pipelines.flow.edge_store import EdgeStore
 from pipelines.flow.extract_flow import FlowStore
@@ -166,7 +164,7 @@ def sampled_batches(
         part = local_slice(batch_size)
         keys = step_batches(num_videos, batch_size, seed, first_step, num_steps, part)
         is_cuda = device().type == "cuda"
-        loader = build_loader(dataset, keys, num_workers(), seed, pin_memory=is_cuda)
+        loader = load_batches(dataset, keys, num_workers(), pin_memory=is_cuda)
         return _normalised(loader, clips, jitter) if clips else loader
 
     return batches
@@ -176,7 +174,7 @@ def loaded_items(
     dataset: Dataset[Item], clips: ClipConfig | None, keys: Sequence[SampleKey] | None = None
 ) -> Iterable[Item]:
     """Load unbatched items in order. Raw clips are normalised by `clips`, if that is given."""
-    loader = build_view_loader(dataset, num_workers(), keys, pin_memory=device().type == "cuda")
+    loader = load_items(dataset, num_workers(), keys, pin_memory=device().type == "cuda")
     return _normalised(loader, clips) if clips else loader
 
 

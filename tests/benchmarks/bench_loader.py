@@ -1,4 +1,4 @@
-"""The training loader at the papers' clips, with one worker and without the frame cache.
+"""The training loader on MotionFit's flow and on many shards, without the cache.
 
 It counts the CPU time of the worker and of the training's process, up to the transfer to a GPU.
 """
@@ -7,12 +7,10 @@ from functools import partial
 from itertools import count, cycle, islice
 from pathlib import Path
 
-import av
 import numpy as np
-import torch
-from torchvision.transforms import v2
 
-from pipelines.clips.clip_dataset import ClipDataset, build_loader, step_batches
+from pipelines.clips.clip_dataset import ClipDataset, step_batches
+from pipelines.clips.loader import load_batches
 from pipelines.flow.extract_flow import FlowShardWriter, FlowStore
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.motion import FlowConfig
@@ -26,53 +24,16 @@ NUM_SHARDS, NUM_FRAMES = 8, 300
 KINETICS_SHARDS = 480
 
 
-class Peer(torch.utils.data.Dataset):
-    """Seek in the original video with PyAV, and use torchvision's transforms."""
-
-    transform = v2.Compose(
-        [
-            *(v2.Resize(FRAMES.size), v2.RandomCrop(CLIPS.crop_px)),
-            *(v2.ToDtype(torch.float32, scale=True), v2.Normalize(CLIPS.rgb_mean, CLIPS.rgb_std)),
-        ]
-    )
-
-    def __getitem__(self, key):
-        clips, reformatter = [], av.video.reformatter.VideoReformatter()
-        with av.open(videos()[key.index % len(videos())]) as file:
-            stream = file.streams.video[0]
-            stream.thread_count = 1
-            rng, step = np.random.default_rng(key.seed), 1 / stream.average_rate / stream.time_base
-            for start in rng.integers(stream.frames - CLIPS.num_frames - 4, size=CLIPS_PER_VIDEO):
-                file.seek(pts := int(start * step), stream=stream)
-                frames = (frame for frame in file.decode(stream) if frame.pts >= pts)
-                rgb = [
-                    reformatter.reformat(frame, format="rgb24", threads=1).to_ndarray()
-                    for frame in islice(frames, CLIPS.num_frames)
-                ]
-                clip = torch.from_numpy(np.stack(rgb)).permute(0, 3, 1, 2)
-                clips.append(self.transform(clip).transpose(0, 1))
-        return {"rgb": torch.stack(clips)}
-
-
-def write_shards(name):
+def write_shards(codec):
     """Write shards with the videos looped to the length of Kinetics' videos."""
-    paths = [Path(f"loader-{name}-{number}.h5") for number in range(NUM_SHARDS)]
+    paths = [Path(f"loader-{codec}-{number}.h5") for number in range(NUM_SHARDS)]
     shards = zip(
         paths, np.array_split([*islice(cycle(videos()), 2 * NUM_SHARDS)], NUM_SHARDS), strict=True
     )
     for path, files in shards:
-        if name.startswith("flow"):
-            codec, bound = name.removeprefix("flow "), FlowConfig().bound_px
-            writer = FlowShardWriter(path, FRAMES.size, bound, "", {}, "", codec)
-        else:
-            writer = FrameShardWriter(path, FRAMES.size, FRAMES.jpeg_quality, {}, name)
-        with writer:
+        with FlowShardWriter(path, FRAMES.size, FlowConfig().bound_px, "", {}, "", codec) as writer:
             for number, file in enumerate(files):
-                frames = original(file, FRAMES.size, NUM_FRAMES)
-                if name.startswith("flow"):
-                    rows = islice(cycle(tvl1()(frames[:17])), NUM_FRAMES)
-                else:
-                    rows = enumerate(islice(cycle(frames), NUM_FRAMES))
+                rows = islice(cycle(tvl1()(original(file, FRAMES.size, 17))), NUM_FRAMES)
                 writer.add(f"{path}/{number}", 30.0, rows)
     return paths
 
@@ -80,23 +41,19 @@ def write_shards(name):
 def clips_per_cpu_second(dataset):
     keys = step_batches(2 * NUM_SHARDS, BATCH_SIZE, 0, 0, NUM_BATCHES)
     start = cpu_seconds()
-    for _ in build_loader(dataset, keys, 1, 0):
+    for _ in load_batches(dataset, keys, 1):
         pass
     return NUM_BATCHES * BATCH_SIZE * CLIPS_PER_VIDEO / (cpu_seconds() - start)
 
 
-def contest(name):
-    is_flow = name.startswith("flow")
-    store = (FlowStore if is_flow else FrameStore)(write_shards(name))
-    stores = (None, store) if is_flow else (store, None)
-    dataset = ClipDataset([*store.num_frames], *stores, CLIPS, CLIPS_PER_VIDEO, raw=True)
-    peer = None if is_flow else partial(clips_per_cpu_second, Peer())
-    return Contest(partial(clips_per_cpu_second, dataset), peer)
+def contest(codec):
+    store = FlowStore(write_shards(codec))
+    dataset = ClipDataset([*store.num_frames], None, store, CLIPS, CLIPS_PER_VIDEO, raw=True)
+    return Contest(partial(clips_per_cpu_second, dataset))
 
 
-for name, target in {"jpeg": 4, "h264": 3, "flow jpeg": None, "flow lossless": None}.items():
-    peer = "PyAV and torchvision, from the videos" if target else ""
-    benchmark(f"the papers' clips, {name}", "clips/s", peer, target)(partial(contest, name))
+for codec in ("jpeg", "lossless"):
+    benchmark(f"MotionFit's clips, flow {codec}", "clips/s")(partial(contest, codec))
 
 
 def batches_from(num_shards):
@@ -114,7 +71,7 @@ def batches_from(num_shards):
     def clips_per_second(num_steps=2):
         keys = step_batches(KINETICS_SHARDS, BATCH_SIZE, next(seeds), 0, num_steps)
         start = cpu_seconds()
-        for _ in build_loader(dataset, keys, 0, 0):
+        for _ in load_batches(dataset, keys, 0):
             pass
         return num_steps * BATCH_SIZE / (cpu_seconds() - start)
 

@@ -108,6 +108,7 @@ def check_same_device(name, args, kwargs):
 
 
 def on_host(func, name, args, kwargs):
+    kwargs.pop("pin_memory", None)
     if name in CONVOLUTIONS and has_data(args[0]):
         counts["convolutions on the host"] += 1
     if name in ("linear", "matmul", "bmm"):
@@ -252,11 +253,6 @@ def install():
         lambda init, self, device_type, *args, **kwargs: init(
             self, device_type.replace("cuda", "cpu"), *args, **kwargs
         ),
-    )
-    wrap(
-        torch.utils.data.DataLoader,
-        "__init__",
-        lambda init, *args, **kwargs: init(*args, **kwargs | {"pin_memory": False}),
     )
     wrap(distributed, "init_process_group", lambda init, backend, **kwargs: init("gloo", **kwargs))
     # Checkpointing reads a tensor's device once inside an operator, where this mode is off.

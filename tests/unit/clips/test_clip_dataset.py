@@ -12,11 +12,11 @@ from pipelines.clips.clip_dataset import (
     ClipDataset,
     SampleKey,
     ViewDataset,
-    build_loader,
     step_batches,
     view_crops,
     view_starts,
 )
+from pipelines.clips.loader import load_batches
 from pipelines.clips.sampling import clip_frames, random_starts, span
 from pipelines.clips.transforms import Crop, resized_window, training_crop
 from pipelines.settings.evaluation import ViewsConfig
@@ -138,7 +138,7 @@ def test_loader_stacks_items_and_leaves_the_global_generator_alone(stores, confi
     chosen = list(step_batches(3, 2, 0, 1, 3))
     before = torch.get_rng_state()
 
-    batches = list(build_loader(dataset, chosen, num_workers, 0))
+    batches = list(load_batches(dataset, chosen, num_workers))
 
     assert torch.equal(torch.get_rng_state(), before)
     assert [batch["rgb"].shape for batch in batches] == [(2, 2, 3, 4, 12, 12)] * 2
@@ -156,7 +156,7 @@ def test_no_thread_of_opencv_is_left_when_workers_are_forked(stores, config, num
     before = cv2.getNumThreads()
     try:
         cv2.setNumThreads(2)
-        build_loader(dataset, step_batches(3, 2, 0, 0, 1), num_workers, 0)
+        list(load_batches(dataset, step_batches(3, 2, 0, 0, 1), num_workers))
         assert cv2.getNumThreads() == left
     finally:
         cv2.setNumThreads(before)

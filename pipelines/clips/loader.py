@@ -1,0 +1,180 @@
+"""Data loaders whose workers pass parts of a batch through reused shared memory.
+
+In a plain `DataLoader`, each worker holds whole batches, and puts each into new shared memory. For
+video, those are gigabytes per worker, and their page faults take half as long as decoding.
+"""
+
+import itertools
+import os
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, NamedTuple
+
+import cv2
+import numpy as np
+import torch
+from numpy.typing import NDArray
+from torch import Tensor
+from torch.utils.data import DataLoader, Dataset, default_collate, default_convert
+
+from pipelines.clips.clip_dataset import Item, SampleKey
+from pipelines.io.errors import MachineError
+from pipelines.settings.loading import NUM_BUFFERS, NUM_PREFETCHED, samples_per_part, usable_workers
+
+# A loader fails if a part takes longer, since PyTorch would wait for ever for one that was lost.
+TIMEOUT_SECONDS = 3600
+ALIGNMENT_BYTES = 64
+
+Keys = Sequence[SampleKey | int]
+
+
+def num_workers() -> int:
+    """Return the number of loader workers, which the workflow derives from the job's cores."""
+    return int(os.environ.get("PIPELINE_NUM_WORKERS") or 0)
+
+
+def load_batches(
+    dataset: Dataset[Item], batches: Iterable[Keys], num_workers: int, pin_memory: bool = False
+) -> Iterator[Item]:
+    """Yield the collated items of each list of keys. Torch's global RNG is left untouched."""
+    if not num_workers:
+        for keys in batches:
+            yield default_collate([dataset[key] for key in keys])
+        return
+    for tensors, others in _load_in_parts(dataset, batches, num_workers, pin_memory):
+        yield default_collate(others) | tensors
+
+
+def load_items(
+    dataset: Dataset[Item], num_workers: int, keys: Keys | None = None, pin_memory: bool = False
+) -> Iterator[Item]:
+    """Yield unbatched items, in the order of `keys` if given. Their shapes may differ."""
+    if keys is None:
+        keys = range(len(dataset))  # type: ignore[arg-type]
+    if not num_workers:
+        yield from (default_convert(dataset[key]) for key in keys)
+        return
+    batches = ([key] for key in keys)
+    for tensors, (other,) in _load_in_parts(dataset, batches, num_workers, pin_memory):
+        yield default_convert(other) | {name: values[0] for name, values in tensors.items()}
+
+
+class StackLayout(NamedTuple):
+    """The position of stacked tensors in a buffer."""
+
+    shape: tuple[int, ...]
+    dtype: str
+    offset: int
+
+    def view(self, buffer: Tensor) -> NDArray[Any]:
+        return np.ndarray(self.shape, self.dtype, buffer.numpy(), self.offset)
+
+
+class Part(NamedTuple):
+    """A worker's message about some consecutive samples of a batch."""
+
+    batch_size: int
+    buffer_id: tuple[int, int]
+    new_buffer: Tensor | None  # None if it was sent before.
+    layouts: dict[str, StackLayout]
+    others: list[Item]  # Each sample's entries that are not tensors.
+
+
+class PartDataset(Dataset[Part]):
+    """A worker's dataset, which writes parts into its buffers in turn."""
+
+    def __init__(self, dataset: Dataset[Item]) -> None:
+        self._dataset, self._num_parts = dataset, 0
+        self._buffers: dict[int, Tensor] = {}
+
+    def __getitem__(self, request: tuple[Keys, int]) -> Part:
+        keys, batch_size = request
+        items = [self._dataset[key] for key in keys]
+        layouts, num_bytes = {}, 0
+        for name, values in _tensors(items[0]).items():
+            shape = len(items), *values.shape
+            layouts[name] = StackLayout(shape, values.numpy().dtype.str, num_bytes)
+            num_bytes += len(items) * values.nbytes
+            num_bytes += -num_bytes % ALIGNMENT_BYTES
+        index, new_buffer = self._num_parts % NUM_BUFFERS, None
+        self._num_parts += 1
+        if index not in self._buffers or len(self._buffers[index]) < num_bytes:
+            self._buffers[index] = new_buffer = _shared_buffer(num_bytes)
+        for name, layout in layouts.items():
+            np.stack([item[name].numpy() for item in items], out=layout.view(self._buffers[index]))
+        others = [{name: item[name] for name in item if name not in layouts} for item in items]
+        return Part(batch_size, (os.getpid(), index), new_buffer, layouts, others)
+
+
+def _load_in_parts(
+    dataset: Dataset[Item], batches: Iterable[Keys], num_workers: int, pin_memory: bool
+) -> Iterator[tuple[dict[str, Tensor], list[Item]]]:
+    """Yield each batch's stacked tensors, and the other entries of its samples."""
+    buffers: dict[tuple[int, int], Tensor] = {}
+    tensors: dict[str, Tensor] = {}
+    others: list[Item] = []
+    # Each part must be copied before the next is fetched, which may let its buffer be reused.
+    for part in _parts(dataset, iter(batches), num_workers):
+        if part.new_buffer is not None:
+            buffers[part.buffer_id] = part.new_buffer
+        for name, layout in part.layouts.items():
+            values = layout.view(buffers[part.buffer_id])
+            if name not in tensors:
+                shape, dtype = (part.batch_size, *values.shape[1:]), torch.from_numpy(values).dtype
+                tensors[name] = torch.empty(shape, dtype=dtype, pin_memory=pin_memory)
+            tensors[name].numpy()[len(others) : len(others) + len(values)] = values
+        others += part.others
+        if len(others) == part.batch_size:
+            yield tensors, others
+            tensors, others = {}, []
+
+
+def _parts(dataset: Dataset[Item], batches: Iterator[Keys], num_workers: int) -> Iterable[Part]:
+    """Return the parts of all batches, in order. The first sample decides on their size."""
+    first_batch = next(batches, None)
+    if first_batch is None:
+        return ()
+    # OpenCV's thread pool does not survive a fork, and a worker's first `cv2.setNumThreads` would
+    # deadlock waiting for it.
+    cv2.setNumThreads(1)
+    sample_bytes = sum(values.nbytes for values in _tensors(dataset[first_batch[0]]).values())
+    part_size = samples_per_part(sample_bytes)
+    requests = (
+        (keys[start : start + part_size], len(keys))
+        for keys in itertools.chain([first_batch], batches)
+        for start in range(0, len(keys), part_size)
+    )
+    return DataLoader(
+        PartDataset(dataset),
+        batch_size=None,
+        sampler=requests,
+        num_workers=usable_workers(num_workers, sample_bytes),
+        prefetch_factor=NUM_PREFETCHED,
+        # Python 3.14 would use a fork server, whose workers outlive a job that is killed.
+        multiprocessing_context="fork" if sys.platform == "linux" else None,
+        generator=torch.Generator(),
+        worker_init_fn=_limit_threads,
+        collate_fn=Part._make,  # The default would turn its tuples into lists.
+        timeout=TIMEOUT_SECONDS,
+    )
+
+
+def _tensors(item: Item) -> dict[str, Tensor]:
+    return {name: value for name, value in item.items() if isinstance(value, Tensor)}
+
+
+def _shared_buffer(num_bytes: int) -> Tensor:
+    buffer = torch.empty(num_bytes, dtype=torch.uint8)
+    try:
+        buffer.share_memory_()  # type: ignore[no-untyped-call]
+    except RuntimeError as error:
+        raise MachineError(
+            f"a data loader worker got no shared memory for its clips ({error}); enlarge /dev/shm "
+            "(in Docker, with --ipc=host), or lower compute.num_workers"
+        ) from None
+    return buffer
+
+
+def _limit_threads(worker: int) -> None:
+    cv2.setNumThreads(1)
+    torch.set_num_threads(1)

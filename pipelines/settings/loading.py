@@ -1,0 +1,19 @@
+"""The sizes of a data loader's buffers, which both the loader and the cost model need."""
+
+PART_BYTES = 2**24  # A worker loads this much of a batch at a time, or else one sample.
+NUM_PREFETCHED = 2  # Parts per worker.
+NUM_BUFFERS = NUM_PREFETCHED + 1  # The last holds the part that is being copied into its batch.
+MAX_SHARED_BYTES = 5 * 10**9
+
+
+def samples_per_part(sample_bytes: int) -> int:
+    return max(1, PART_BYTES // max(1, sample_bytes))
+
+
+def usable_workers(num_workers: int, sample_bytes: int) -> int:
+    """Limit the workers for very large samples, such as the 30 test views of MoDist.
+
+    >>> usable_workers(31, 4_000_000), usable_workers(31, 189_000_000)
+    (31, 8)
+    """
+    return min(num_workers, max(1, MAX_SHARED_BYTES // max(1, NUM_BUFFERS * sample_bytes)))

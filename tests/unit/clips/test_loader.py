@@ -1,0 +1,60 @@
+import pytest
+import torch
+from torch.utils.data import default_collate, get_worker_info
+
+from pipelines.clips import loader
+from pipelines.io.errors import MachineError
+
+pytestmark = pytest.mark.filterwarnings("ignore:This DataLoader will create")
+
+
+def item(number, length=101):
+    return {
+        "video_id": str(number),
+        "rgb": torch.full((length,), number, dtype=torch.uint8),
+        "flow": torch.arange(6.0).reshape(2, 3).T * number,
+        "is_box": torch.tensor(number % 2 == 0),
+        "boxes": torch.zeros(0, 4),
+        "seed": 2**62 + number,
+    }
+
+
+def assert_same(loaded, expected):
+    assert [one.pop("video_id") for one in loaded] == [one.pop("video_id") for one in expected]
+    torch.testing.assert_close(loaded, expected, rtol=0, atol=0)
+
+
+@pytest.mark.parametrize(("num_workers", "part_bytes"), [(0, 1), (1, 1), (3, 400), (2, 10**6)])
+def test_batches_depend_neither_on_workers_nor_on_parts(monkeypatch, num_workers, part_bytes):
+    monkeypatch.setattr("pipelines.settings.loading.PART_BYTES", part_bytes)
+    items = [item(number) for number in range(70)]
+    batches = [range(start, start + 7) for start in range(0, 70, 7)]
+
+    loaded = [*loader.load_batches(items, batches, num_workers)]
+
+    assert_same(loaded, [default_collate([items[key] for key in keys]) for keys in batches])
+
+
+def test_items_may_outgrow_their_buffers():
+    items = [item(number, 100 * (number % 7)) for number in range(20)]
+
+    assert_same([*loader.load_items(items, 2)], items)
+    assert not [*loader.load_items([], 2)]
+
+
+class TooLarge:
+    """A limit on the size of the worker's files stands in for a full /dev/shm."""
+
+    def __getitem__(self, index):
+        resource = pytest.importorskip("resource")
+        if get_worker_info():
+            resource.setrlimit(resource.RLIMIT_FSIZE, (10**6, 10**6))
+        return {"rgb": torch.zeros(10**7, dtype=torch.uint8)}
+
+
+@pytest.mark.slow
+def test_a_part_without_shared_memory_is_an_error(monkeypatch):
+    monkeypatch.setattr(loader, "TIMEOUT_SECONDS", 60)
+
+    with pytest.raises(MachineError, match="/dev/shm"):
+        next(loader.load_batches(TooLarge(), [[0]], num_workers=1))

@@ -14,7 +14,7 @@ import cv2
 import numpy as np
 import torch
 from numpy.typing import NDArray
-from torch import Tensor
+from torch import Generator, Tensor
 from torch.utils.data import DataLoader, Dataset, default_collate, default_convert
 
 from pipelines.clips.clip_dataset import Item, SampleKey
@@ -38,8 +38,9 @@ def load_batches(
 ) -> Iterator[Item]:
     """Yield the collated items of each list of keys. Torch's global RNG is left untouched."""
     if not num_workers:
-        for keys in batches:
-            yield default_collate([dataset[key] for key in keys])
+        yield from DataLoader(
+            dataset, batch_sampler=map(list, batches), pin_memory=pin_memory, generator=Generator()
+        )
         return
     for tensors, others in _load_in_parts(dataset, batches, num_workers, pin_memory):
         yield default_collate(others) | tensors
@@ -52,7 +53,9 @@ def load_items(
     if keys is None:
         keys = range(len(dataset))  # type: ignore[arg-type]
     if not num_workers:
-        yield from (default_convert(dataset[key]) for key in keys)
+        yield from DataLoader(
+            dataset, batch_size=None, sampler=keys, pin_memory=pin_memory, generator=Generator()
+        )
         return
     batches = ([key] for key in keys)
     for tensors, (other,) in _load_in_parts(dataset, batches, num_workers, pin_memory):
@@ -152,7 +155,7 @@ def _parts(dataset: Dataset[Item], batches: Iterator[Keys], num_workers: int) ->
         prefetch_factor=NUM_PREFETCHED,
         # Python 3.14 would use a fork server, whose workers outlive a job that is killed.
         multiprocessing_context="fork" if sys.platform == "linux" else None,
-        generator=torch.Generator(),
+        generator=Generator(),
         worker_init_fn=_limit_threads,
         collate_fn=Part._make,  # The default would turn its tuples into lists.
         timeout=TIMEOUT_SECONDS,

@@ -254,6 +254,11 @@ def install():
             self, device_type.replace("cuda", "cpu"), *args, **kwargs
         ),
     )
+    wrap(
+        torch.utils.data.DataLoader,
+        "__init__",
+        lambda init, *args, **kwargs: init(*args, **kwargs | {"pin_memory": False}),
+    )
     wrap(distributed, "init_process_group", lambda init, backend, **kwargs: init("gloo", **kwargs))
     # Checkpointing reads a tensor's device once inside an operator, where this mode is off.
     checkpoint._allowed_determinism_checks_to_fns["default"] = lambda x: (x.shape, x.dtype)

@@ -22,10 +22,9 @@ from tests.benchmarks.contest import Contest, benchmark
 from tests.benchmarks.material import videos
 from tests.benchmarks.paper_samples import PHASES, ROWS, dataset_of, stages
 
-# Batches this small reuse the allocator's memory, as pinned batches of any size do.
 BATCH_SIZE, NUM_TESTED = 6, 6
 HAS_PEER = find_spec("torchcodec") is not None
-UNITS = {"decoding": "ms", "read": "MB", "training process": "ms"}
+UNITS = {"decoding": "ms", "read": "MB"}
 
 
 class Metered:
@@ -69,11 +68,9 @@ def costs(dataset, phase, load=load_batches):
     ):
         for batch in load(metered, requests, 1):
             counters = {name: float(batch[name][0]) for name in ("worker", "decoding", "read")}
-            readings.append((counters, 1000 * time.process_time()))
-    first, last = readings[NUM_BUFFERS][0], readings[-1][0]
-    totals = {name: last[name] - first[name] for name in first}
-    totals["training process"] = readings[-2][1] - readings[NUM_BUFFERS - 1][1]
-    return {name: total / sum(map(len, batches)) for name, total in totals.items()}
+            readings.append(counters)
+    first, last = readings[NUM_BUFFERS], readings[-1]
+    return {name: (last[name] - first[name]) / sum(map(len, batches)) for name in first}
 
 
 def plain_loader(dataset, batches, num_workers):

@@ -42,9 +42,11 @@ rule decode_frames:
     params:
         settings=settings_of(video.decode_frames),
         root=root,
+        codec=uncompared(video.frame_codec),
     shell:
         "python -m pipelines.video.decode_frames {params.settings} --videos {input.videos}"
-        " --root={params.root:q} --out {output.out} --skipped {output.skipped}"
+        " --root={params.root:q} --codec {params.codec} --out {output.out}"
+        " --skipped {output.skipped}"
 
 
 rule index_frames:

@@ -29,7 +29,7 @@ def extract_flow(plan: Plan, preset: str) -> Stage:
     weights = weights_digest(plan, preset, method) if method in FLOW_NETWORKS else None
     frames = frames_for(plan, preset, with_flow=True)
     made_from = {"frames": frames, "content": weights}
-    if codec_of(plan.stages[frames]) == "h264":
+    if codec_of(plan.stages[frames]) != "jpeg":
         # H.264's motion compensation distorts flow, so decode the videos again.
         settings["decoding"] = plan.stages[frames].settings["frames"]
         made_from["probed"] = "probed"
@@ -52,7 +52,7 @@ def extract_edges(plan: Plan, preset: str) -> Stage:
     source = {"probed": "probed"}
     if settings["edges"]["size"] is None:
         frames = decode_frames(plan, preset)
-        if codec_of(plan.stages[frames]) == "h264":  # See `extract_flow`.
+        if codec_of(plan.stages[frames]) != "jpeg":  # See `extract_flow`.
             settings["edges"] = settings["edges"] | {"size": plan.setting(preset, "frames.size")}
         else:
             source = {"frames": frames}

@@ -9,7 +9,7 @@ from pipelines.plan.flow import describe_stretching
 from pipelines.plan.kept_checkpoints import stage_of
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import ADDRESS, Stage
-from pipelines.plan.storage import STORAGE_KEYS, codec_of
+from pipelines.plan.storage import STORAGE_KEYS, codecs_behind
 from pipelines.plan.training import teacher_model
 from pipelines.plan.video import flow_size
 from pipelines.settings.layers import Change
@@ -17,7 +17,7 @@ from pipelines.settings.methods import transfer_method
 from pipelines.settings.relative import is_exchange, is_scaling
 from pipelines.settings.row_settings import RowSettings
 from pipelines.settings.sections import Section, as_yaml, at_path, is_known
-from pipelines.settings.storage import COMPACT_CODECS
+from pipelines.settings.storage import PLAIN_CODECS
 from pipelines.tables.definition import RowDefinition, TableDefinition
 from pipelines.tables.runs_store import RunConfig
 
@@ -80,14 +80,13 @@ def add_codecs(plan: Plan, rows: Sequence[Section]) -> None:
     codecs_by_row = []
     for row in rows:
         paths = [*(run.predictions for run in row["runs"]), *row["retrievals"]]
-        stages = (stage for stage in _stages_behind(plan, paths) if stage.command in STORAGE_KEYS)
-        codecs_by_row.append({(stage.command, codec_of(stage)) for stage in stages})
+        codecs_by_row.append(codecs_behind(plan, [*_stages_behind(plan, paths)]))
     num_codecs = Counter(command for command, _ in set().union(*codecs_by_row))
     for row, codecs in zip(rows, codecs_by_row, strict=True):
         remarks = [
             f"{command.partition('_')[2]} stored with the codec {codec}"
             for command, codec in sorted(codecs)
-            if num_codecs[command] > 1 or codec == COMPACT_CODECS[STORAGE_KEYS[command]]
+            if num_codecs[command] > 1 or codec != PLAIN_CODECS[STORAGE_KEYS[command]]
         ]
         row["note"] = "; ".join(filter(None, [row["note"], *remarks]))
 

@@ -2,12 +2,13 @@
 
 import logging
 import re
+from collections.abc import Iterable, Sequence
 from functools import cache
 from pathlib import Path
 
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import ADDRESS, FOLDERS, SETTINGS, Stage
-from pipelines.settings.storage import COMPACT_CODECS, PLAIN_CODECS
+from pipelines.settings.storage import COMPACT_CODECS, H264_IF_LARGE, MAX_SMALL_VIDEOS, PLAIN_CODECS
 
 log = logging.getLogger(__name__)
 
@@ -18,9 +19,9 @@ STORAGE_KEYS = {"decode_frames": "frames", "extract_flow": "motion", "extract_ed
 def with_codec(plan: Plan, preset: str, plain: Stage) -> Stage:
     """Return a stage with the configured codec, else that of its project, else the default."""
     key = STORAGE_KEYS[plain.command]
-    settings = plain.settings | {"codec": COMPACT_CODECS[key]}
-    compact = Stage(settings, plain.command, **plain.made_from)
-    stages = {PLAIN_CODECS[key]: plain, COMPACT_CODECS[key]: compact}
+    stages = {PLAIN_CODECS[key]: plain, COMPACT_CODECS[key]: _encoded(plain, COMPACT_CODECS[key])}
+    if key == "frames":
+        stages[H264_IF_LARGE] = _encoded(plain, H264_IF_LARGE)
     in_use = [codec for codec, stage in stages.items() if stage.address() in _in_use(plan)]
     if configured := plan.settings.storage[key]:
         if in_use and configured not in in_use:
@@ -28,16 +29,26 @@ def with_codec(plan: Plan, preset: str, plain: Stage) -> Stage:
         return stages[configured]
     if len(in_use) == 1:
         return stages[in_use[0]]
+    if key == "frames":
+        return stages[_default_frame_codec(plan, in_use)]
     # An ablation gets the codec of the shards that it will be compared with.
-    if key == "motion" and not in_use and len(codecs := _codecs_of_siblings(plan, plain)) == 1:
+    if not in_use and len(codecs := _codecs_of_siblings(plan, plain)) == 1:
         return stages[codecs.pop()]
-    if (
-        key == "motion"
-        and plan.settings.presets.is_full_size(preset)
-        and not _has_legacy_motion(plan)
-    ):
-        return compact
+    if plan.settings.presets.is_full_size(preset) and not _has_legacy_motion(plan):
+        return stages[COMPACT_CODECS[key]]
     return plain
+
+
+def _encoded(plain: Stage, codec: str) -> Stage:
+    return Stage(plain.settings | {"codec": codec}, plain.command, **plain.made_from)
+
+
+def _default_frame_codec(plan: Plan, in_use: Sequence[str]) -> str:
+    """Return the preferred codec among those in use, if any is."""
+    preferred = ["jpeg", H264_IF_LARGE, "h264"]
+    if plan.settings.storage["large_datasets"] == "h264":
+        preferred = [H264_IF_LARGE, "h264", "jpeg"]
+    return min(in_use or preferred, key=preferred.index)
 
 
 def _codecs_of_siblings(plan: Plan, stage: Stage) -> set[str]:
@@ -55,6 +66,31 @@ def _stored_motion(plan: Plan) -> list[Stage]:
 
 def codec_of(stage: Stage) -> str:
     return str(stage.settings.get("codec", PLAIN_CODECS[STORAGE_KEYS[stage.command]]))
+
+
+def codec_for(plan: Plan, stage: Stage, datasets: str | Iterable[str]) -> str:
+    """Return the codec of a stage's shards of a dataset, or of the largest of several."""
+    if codec_of(stage) != H264_IF_LARGE:
+        return codec_of(stage)
+    names = [datasets] if isinstance(datasets, str) else datasets
+    return "h264" if any(is_large(plan, name) for name in names) else "jpeg"
+
+
+def is_large(plan: Plan, dataset: str) -> bool:
+    adapter = plan.settings.datasets[dataset]["adapter"]
+    if adapter == "images":  # H.264 gains little on single frames.
+        return False
+    return adapter == "ava" or len(plan.datasets.videos(dataset).videos) > MAX_SMALL_VIDEOS
+
+
+def codecs_behind(plan: Plan, stages: Sequence[Stage]) -> set[tuple[str, str]]:
+    """Return the command and codec of the stores among the stages of a result."""
+    codecs = {(stage.command, codec_of(stage)) for stage in stages if stage.command in STORAGE_KEYS}
+    readers = (stage.made_from for stage in stages if {"frames", "dataset"} <= {*stage.made_from})
+    read = {codec_for(plan, plan.stages[one["frames"]], one["dataset"]) for one in readers}
+    if "h264" not in read:
+        codecs.discard(("decode_frames", H264_IF_LARGE))
+    return codecs
 
 
 @cache
@@ -83,8 +119,9 @@ def _has_legacy_motion(plan: Plan) -> bool:
 @cache
 def _warn_of_change(plan: Plan, key: str, stored: str) -> None:
     if plan.datasets.is_main_process and not plan.stages.is_frozen:
+        value = "null" if stored == H264_IF_LARGE else stored
         log.warning(
-            f"storage.{key} is {plan.settings.storage[key]}, but this project has {stored} shards. "
-            "They will be computed again, with everything that was trained on them. To keep using "
-            f"them, add: --config set=storage.{key}={stored}"
+            f"storage.{key} is {plan.settings.storage[key]}, but this project has stored {stored}. "
+            "The shards will be computed again, with everything that was trained on them. To keep "
+            f"using them, add: --config set=storage.{key}={value}"
         )

@@ -2,7 +2,7 @@
 
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage, addressed
-from pipelines.plan.storage import with_codec
+from pipelines.plan.storage import codec_for, with_codec
 
 
 def probe_videos(plan: Plan, dataset: str, shard: str) -> Stage:
@@ -23,6 +23,10 @@ def decode_frames(plan: Plan, preset: str) -> Stage:
 def decode_excerpts(plan: Plan, preset: str, excerpt: tuple[int, int]) -> Stage:
     settings = {"frames": plan.setting(preset, "frames"), "excerpt": excerpt}
     return with_codec(plan, preset, Stage(settings, "decode_frames"))
+
+
+def frame_codec(plan: Plan, stage: str, dataset: str) -> str:
+    return codec_for(plan, plan.stages[stage], dataset)
 
 
 def flow_size(side_px: int) -> tuple[int, int]:

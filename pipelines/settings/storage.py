@@ -9,6 +9,9 @@ MotionCodec = Literal["lossless", "jpeg"]
 # By key of `storage`. Stages don't name the plain codecs, which were the only ones until 0.7.
 PLAIN_CODECS = {"motion": "lossless", "frames": "jpeg"}
 COMPACT_CODECS = {"motion": "jpeg", "frames": "h264"}
+# In place of a codec, in a stage of frames. One such stage serves all datasets.
+H264_IF_LARGE = "h264 for large datasets"
+MAX_SMALL_VIDEOS = 15_000  # UCF101 has 13,320.
 
 
 class StorageConfig(Config):
@@ -23,3 +26,6 @@ class StorageConfig(Config):
     # The codec of frames, by default `jpeg`. `h264` is several times smaller and slower to read,
     # and ignores `frames.jpeg_quality`.
     frames: FrameCodec | None = None
+    # Unless `frames` is set, the codec of the frames of large datasets: AVA, and those of more than
+    # 15,000 videos. It applies only to frames with settings that the project has not stored yet.
+    large_datasets: FrameCodec = "jpeg"

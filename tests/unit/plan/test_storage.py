@@ -6,7 +6,7 @@ import pytest
 from pipelines.plan.flow import export_flow, extract_edges, extract_flow
 from pipelines.plan.storage import codec_of
 from pipelines.plan.tables import build_table
-from pipelines.plan.video import decode_frames
+from pipelines.plan.video import decode_frames, frame_codec
 
 LOSSLESS, H264 = {"motion": "lossless"}, {"frames": "h264"}
 flow_and_maps = pytest.mark.parametrize("extract", [extract_flow, extract_edges])
@@ -112,3 +112,35 @@ def test_motion_is_not_computed_from_h264(make_plan, extract):
     plan = make_plan(storage=H264)
 
     assert "probed" in plan.stages[extract(plan, "laptop")].made_from
+
+
+ONE_GPU = {"large_datasets": "h264"}
+
+
+@pytest.mark.parametrize(
+    ("frames", "expected"), [(None, "jpeg h264"), ("jpeg", "jpeg jpeg"), ("h264", "h264 h264")]
+)
+def test_only_large_datasets_get_h264_unless_all_do(make_plan, monkeypatch, frames, expected):
+    monkeypatch.setattr("pipelines.plan.storage.MAX_SMALL_VIDEOS", 100)
+    plan = make_plan(storage=ONE_GPU | {"frames": frames})
+    stage = decode_frames(plan, "paper")
+
+    assert [frame_codec(plan, stage, name) for name in ("demo_smoke", "demo")] == expected.split()
+
+
+@pytest.mark.parametrize(
+    ("earlier", "now"), [([H264], ONE_GPU), ([{}], ONE_GPU), ([{}, H264], ONE_GPU), ([ONE_GPU], {})]
+)
+def test_stored_frames_outrank_the_codec_of_large_datasets(make_plan, earlier, now):
+    addresses = [finish(make_plan(storage=storage), decode_frames, "paper") for storage in earlier]
+
+    assert decode_frames(make_plan(storage=now), "paper") == addresses[-1]
+
+
+@pytest.mark.parametrize(("max_videos", "is_named"), [(1, True), (100, False)])
+def test_a_row_names_h264_only_if_it_reads_any(make_plan, monkeypatch, max_videos, is_named):
+    monkeypatch.setattr("pipelines.plan.storage.MAX_SMALL_VIDEOS", max_videos)
+
+    (note,) = notes_of(make_plan, [{"name": "a", "method": "random"}], storage=ONE_GPU)
+
+    assert ("h264" in note) == is_named

@@ -35,7 +35,7 @@ except ModuleNotFoundError as error:
     )
     raise SystemExit(1) from None
 
-from pipelines.costs import loader_memory, planned_work, table_jobs
+from pipelines.costs import loader_memory, loader_workers, planned_work, table_jobs
 from pipelines.costs.hardware import count_workers
 from pipelines.io.provenance import project_folder, results_version
 from pipelines.plan import classifiers, data, evaluation, events, figures, flow, inference
@@ -87,10 +87,23 @@ root = uncompared(Plan.root)
 # For `--sdm conda`.
 ENVIRONMENT = "../envs/pipeline.yaml"
 COMPUTE = plan.settings.compute
-# A job's loader gets one worker for each thread beyond compute.num_threads.
-NETWORK_THREADS = session.cores.threads()
-TRAINING_THREADS = session.cores.threads(COMPUTE["num_processes"])
-# As many for a job that computes on all its cores, such as K-means.
+# The memory of a process that runs a network, without its loader.
+NETWORK_MB, RETRIEVAL_MB = 8000, 16000
+
+
+def loader_threads(mem_mb, processes=1, vectors_mb=lambda wildcards: 0):
+    """Return `threads`: compute.num_threads, and one for each loader worker. See `memory`."""
+
+    def workers(wildcards, share_mb):
+        loader_mb = share_mb - mem_mb - vectors_mb(wildcards)
+        return loader_workers.affordable_workers(plan, wildcards.get("stage"), loader_mb)
+
+    return session.cores.threads(processes, workers=workers)
+
+
+NETWORK_THREADS = loader_threads(NETWORK_MB)
+TRAINING_THREADS = loader_threads(NETWORK_MB, COMPUTE["num_processes"])
+# For a job that computes on all its cores, such as K-means.
 CPU_THREADS = session.cores.threads(gpus=lambda wildcards: 0)
 
 
@@ -101,11 +114,12 @@ def memory(mem_mb, processes=1, vectors_mb=lambda wildcards: 0, has_loader=False
     """
 
     def total_mb(wildcards, threads, attempt):
-        loader_mb = 0
-        if has_loader and (num_workers := count_workers(COMPUTE, threads, processes)):
-            batch_bytes = loader_memory.batch_bytes(plan, wildcards.get("stage"))
-            loader_mb = num_workers * loader_memory.worker_mb(batch_bytes)
-        return processes * (mem_mb + loader_mb + vectors_mb(wildcards)) * attempt
+        loader_mb = num_workers = 0
+        if has_loader:
+            num_workers = count_workers(COMPUTE, threads, processes)
+            loader_mb = loader_memory.of_stage(plan, wildcards.get("stage")).total_mb(num_workers)
+        first_mb = processes * (mem_mb + loader_mb + vectors_mb(wildcards))
+        return max(first_mb, min(first_mb * attempt, session.cores.max_retry_mb(num_workers)))
 
     return total_mb
 
@@ -132,7 +146,7 @@ def torchrun(wildcards, output):
 
 def on_gpus(**more):
     """Return a training's resources. Its memory is per node."""
-    mem_mb = memory(8000, COMPUTE["num_processes"], has_loader=True, **more)
+    mem_mb = memory(NETWORK_MB, COMPUTE["num_processes"], has_loader=True, **more)
     return {"mem_mb": mem_mb, **session.cluster.training_resources(minutes=2880)}
 
 
@@ -148,7 +162,7 @@ def small_datasets_first(bonus=0):
 
 
 QUICK, SHARD, LONG = growing(4000, 60), preprocessing(2000), growing(8000, 720)
-NETWORK = growing(8000, 720, gpus=1, has_loader=True)
+NETWORK = growing(NETWORK_MB, 720, gpus=1, has_loader=True)
 
 # Input patterns shared by many rules.
 PROBED = "results/data/{dataset}/probed/shard-{shard}.parquet"

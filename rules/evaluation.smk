@@ -72,9 +72,9 @@ rule retrieve:
         "benchmarks/evaluation/retrieve/{stage}-{method}-{split}-seed{seed}.tsv"
     conda:
         ENVIRONMENT
-    threads: NETWORK_THREADS
+    threads: loader_threads(RETRIEVAL_MB)
     resources:
-        **growing(mem_mb=16000, runtime=720, gpus=1, has_loader=True),
+        **growing(mem_mb=RETRIEVAL_MB, runtime=720, gpus=1, has_loader=True),
     params:
         settings=settings_of(evaluation.retrieve),
     shell:

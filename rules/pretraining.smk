@@ -27,7 +27,7 @@ rule pretrain:
     priority: 10
     conda:
         ENVIRONMENT
-    threads: TRAINING_THREADS
+    threads: loader_threads(NETWORK_MB, COMPUTE["num_processes"], computed(planned_work.vectors_mb))
     resources:
         **on_gpus(vectors_mb=computed(planned_work.vectors_mb)),
     params:

@@ -93,6 +93,10 @@ def speed_of(measured: Measured, work: str, variant: str, device: str) -> float 
     """Return the throughput per hour, measured or extrapolated from FLOPs; None if unknown."""
     if (work, variant, device) in measured:
         return measured[work, variant, device]
+    if work == "recluster":
+        return (
+            measured.get(("cluster", "", "cpu")) if device == "cpu" else _gpu_operations(measured)
+        )
     operations = [measured.get(("operations", name, "any")) for name in (variant, KNOWN_ON_GPU)]
     if device == "cpu":
         reference = measured.get((work, "any network", device))
@@ -103,6 +107,12 @@ def speed_of(measured: Measured, work: str, variant: str, device: str) -> float 
         return None
     # The backward pass takes twice as many operations as the forward pass.
     return reference * operations[1] / operations[0] * (3 if work == "evaluate" else 1)
+
+
+def _gpu_operations(measured: Measured) -> float:
+    """Return the 10^12 operations per hour of a GPU that trains in float32."""
+    forward = measured["operations", KNOWN_ON_GPU, "any"] / 1000
+    return 3 * forward * measured["train", KNOWN_ON_GPU, "gpu"]
 
 
 class Total(NamedTuple):

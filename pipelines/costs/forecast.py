@@ -23,11 +23,19 @@ from pipelines.costs.estimates import (
     estimate_from_samples,
     measured_throughputs,
 )
-from pipelines.costs.hardware import Throughputs, count_workers, local_throughputs, slowness
+from pipelines.costs.hardware import Throughputs, local_throughputs, slowness
+from pipelines.costs.job_time import JobTime, describe_data_wait
 from pipelines.costs.planned_work import WORK, job_groups
 from pipelines.costs.schedule import Demand, Resources, makespan
 from pipelines.costs.smaller_storage import smaller_storage
-from pipelines.costs.work import OTHER_VIDEO, TYPICAL_VIDEOS, Jobs, Training, TypicalVideo
+from pipelines.costs.work import (
+    OTHER_VIDEO,
+    TYPICAL_VIDEOS,
+    Clustering,
+    Jobs,
+    Training,
+    TypicalVideo,
+)
 from pipelines.features.step_settings import STEP_SECONDS
 from pipelines.io.device_speeds import objective_of
 from pipelines.io.errors import PipelineError, listed
@@ -36,7 +44,6 @@ from pipelines.plan.events import source_of
 from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
 from pipelines.settings.checks import converted
-from pipelines.settings.sections import Section
 from pipelines.settings.training import VideoNetworkRecipe
 
 # Warn if a run is estimated to take longer than this.
@@ -74,7 +81,7 @@ class Forecast(NamedTuple):
     total: Total  # Compute hours and disk space if a GPU were used.
     free_gb: float
     gpu: str = REFERENCE_GPU  # The GPU that `total` is for.
-    remarks: Sequence[str] = ()  # On memory, and on measured speeds.
+    remarks: Sequence[str] = ()  # On memory, measured speeds and the wait for data.
 
     def __str__(self) -> str:
         return "\n".join([self._time_and_disk(), *self.remarks])
@@ -108,6 +115,7 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
     seconds = {job: _seconds_by_video(plan, job) for job in jobs}
     unmeasured = {job.name for job, demand in jobs.items() if demand.minutes > QUICK_MINUTES}
     unmeasured -= {*WORK, *SECONDS_BY_VIDEO, *SMALL_RULES, "train_student", "train_network"}
+    times: dict[tuple[Job, bool, bool], JobTime] = {}
     for (summary, members), line in zip(groups, table.to_dict("records"), strict=True):
         is_on_gpu = num_gpus > 0 and pd.notna(line["gpu_hours"])
         hours = line["gpu_hours"] if is_on_gpu else line["cpu_hours"] * slowness()
@@ -122,7 +130,11 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
             if speed := _pretraining_speed(job, summary, throughputs, is_on_gpu):
                 job_hours = _sampled_mp(summary, line["amount"]) / len(members) / speed, 0.0
             threads = min(jobs[job].needs.cores, num_cores)
-            seconds[job] += 3600 * _elapsed(*job_hours, threads, compute, is_on_gpu)
+            # Loading overlaps with both of MoDist's networks, but not with K-means.
+            key = job, is_on_gpu, isinstance(summary.work, Clustering)
+            times[key] = times.get(key, JobTime(threads, is_on_gpu)).plus(*job_hours)
+    for (job, _, _), time in times.items():
+        seconds[job] += 3600 * time.elapsed_hours(compute)
     by_rule = defaultdict(list)
     for job in jobs:
         by_rule[job.name].append(seconds[job])
@@ -140,7 +152,7 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
         total._replace(disk_gb=total.disk_gb + generated_gb),
         shutil.disk_usage(results if results.exists() else ".").free / 1e9,
         throughputs.gpu,
-        [*_remarks(plan, jobs, throughputs)],
+        [*_remarks(plan, jobs, throughputs), *describe_data_wait(times.values(), compute)],
     )
 
 
@@ -178,18 +190,6 @@ def _generated_gb(plan: Plan, job: Job) -> float:
     (video,), num_videos = sample_videos(plan, dataset), len(plan.datasets.videos(dataset).videos)
     megapixels = num_videos * video.num_frames * video.height * video.width / 1e6
     return megapixels * measured_throughputs()["synthetic videos", "", "disk"] / 1e9
-
-
-def _elapsed(work: float, loading: float, threads: int, compute: Section, is_on_gpu: bool) -> float:
-    """Return a job's wall time, given its compute time and data loading time on one device."""
-    processes = min(threads, compute["num_processes"])
-    loaders = min(threads - 1, processes * count_workers(compute, threads, processes))
-    if is_on_gpu:
-        return float(max(work / processes, loading / max(processes, loaders)))
-    computing = min(threads, processes * compute["num_threads"])
-    if loaders:
-        return float(max(work / computing, loading / loaders, (work + loading) / threads))
-    return float(work / computing + loading / processes)
 
 
 @functools.cache

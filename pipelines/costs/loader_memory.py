@@ -4,62 +4,85 @@ import math
 import shutil
 from collections.abc import Mapping
 from pathlib import Path
+from typing import NamedTuple
 
 from pipelines.costs.hardware import count_workers
 from pipelines.costs.planned_work import WORK
 from pipelines.costs.schedule import Demand
 from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
+from pipelines.settings import loading
+from pipelines.settings.values import shorter_side
 
 SHARED_MEMORY = Path("/dev/shm")
-WORKER_MB = 1000  # PyTorch, and a share of the cached frames.
-NUM_PREFETCHED = 2  # Batches per worker: the DataLoader's `prefetch_factor`.
+WORKER_MB = 1000  # PyTorch, the open shards of Kinetics, and a share of the cached frames.
 BYTES_PER_PX = {"frames": 3, "flow": 4, "edges": 4}  # By the input, as the loader passes it.
 
 
-def batch_bytes(plan: Plan, stage: str | None) -> int:
-    """Estimate one process's batch, or the views of one test video; 0 if the stage has neither."""
+class LoaderMemory(NamedTuple):
+    """The memory of one process's loader. A sample is all clips of one video."""
+
+    sample_bytes: int = 0
+    batch_size: int = 1
+    batches_per_step: int = 1
+
+    def usable_workers(self, num_workers: int) -> int:
+        return loading.usable_workers(num_workers, self.sample_bytes)
+
+    @property
+    def _part_bytes(self) -> int:
+        return self.sample_bytes * min(self.batch_size, loading.samples_per_part(self.sample_bytes))
+
+    def shared_bytes(self, num_workers: int) -> int:
+        return self.usable_workers(num_workers) * loading.NUM_BUFFERS * self._part_bytes
+
+    def total_mb(self, num_workers: int) -> int:
+        """Return the memory of the workers, their buffers, and this and the next step's batches."""
+        if not num_workers:
+            return 0
+        # A worker holds a part's samples and their decoded frames.
+        workers = self.usable_workers(num_workers) * (WORKER_MB * 10**6 + 2 * self._part_bytes)
+        # PyTorch allocates pinned memory in powers of two.
+        pinned = 1 << (self.batch_size * self.sample_bytes - 1).bit_length()
+        batches = 2 * self.batches_per_step * pinned
+        return (workers + self.shared_bytes(num_workers) + batches) // 10**6
+
+
+def of_stage(plan: Plan, stage: str | None) -> LoaderMemory:
+    """Estimate a stage's loader. Its samples are empty if the stage has no clips."""
     if not stage:
-        return 0
+        return LoaderMemory()
     settings, inputs = plan.stages[stage].settings, plan.stages[stage].made_from
     recipe, compute = settings.get("recipe", {}), plan.settings.compute
     if not (clips := settings.get("clips") or recipe.get("clips")):
-        return 0
+        return LoaderMemory()
     bytes_per_px = sum(size for name, size in BYTES_PER_PX.items() if name in inputs)
+    side_px, batch_size = clips["crop_px"], 1
     if "clips_per_video" in recipe:
         num_processes = compute["num_nodes"] * compute["num_processes"]
-        num_clips = math.ceil(recipe["batch_size"] / num_processes) * recipe["clips_per_video"]
+        batch_size = math.ceil(recipe["batch_size"] / num_processes)
+        num_clips = recipe["clips_per_video"]
     elif views := settings.get("test") or settings.get("retrieval"):
         num_clips = views["num_clips"] * views.get("num_crops", 1)
+        if views.get("window") == "short_side_unresized":
+            side_px = shorter_side(plan.stages[inputs["index"]].settings["frames"]["size"])
     else:
         num_clips = settings.get("features", {}).get("batch_size", 0)
         bytes_per_px = BYTES_PER_PX["flow" if settings.get("modality") == "flow" else "frames"]
-    return int(num_clips * clips["num_frames"] * clips["crop_px"] ** 2 * bytes_per_px)
-
-
-def worker_mb(num_bytes: int) -> int:
-    """Return the memory for one loader worker, whose batches have `num_bytes`.
-
-    The worker holds a batch's items and their stack. Prefetched batches are in pinned memory, which
-    PyTorch allocates in powers of two.
-
-    >>> worker_mb(0), worker_mb(308_000_000)
-    (1000, 2689)
-    """
-    pinned_bytes = 1 << (num_bytes - 1).bit_length()
-    return WORKER_MB + (2 * num_bytes + NUM_PREFETCHED * pinned_bytes) // 10**6
+    sample_bytes = num_clips * clips["num_frames"] * side_px**2 * bytes_per_px
+    return LoaderMemory(sample_bytes, batch_size, recipe.get("grad_accum_steps", 1))
 
 
 def shared_memory_warning(plan: Plan, jobs: Mapping[Job, Demand]) -> str:
-    """Return a warning if one job's prefetched batches exceed this machine's /dev/shm, or ""."""
+    """Return a warning if one job's buffers exceed this machine's /dev/shm, or ""."""
     if not SHARED_MEMORY.is_dir():
         return ""
     compute, needed_bytes = plan.settings.compute, 0
     for job, demand in jobs.items():
-        if job.name in WORK and (num_bytes := batch_bytes(plan, job.wildcards.get("stage"))):
+        if job.name in WORK and (memory := of_stage(plan, job.wildcards.get("stage"))).sample_bytes:
             num_processes = compute["num_processes"] if "recipe" in job.stage.settings else 1
-            num_workers = num_processes * count_workers(compute, demand.needs.cores, num_processes)
-            needed_bytes = max(needed_bytes, num_workers * NUM_PREFETCHED * num_bytes)
+            num_workers = count_workers(compute, demand.needs.cores, num_processes)
+            needed_bytes = max(needed_bytes, num_processes * memory.shared_bytes(num_workers))
     free_bytes = shutil.disk_usage(SHARED_MEMORY).free
     if needed_bytes <= free_bytes:
         return ""

@@ -34,7 +34,7 @@ from pipelines.plan.flow import flow_of_edges
 from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import ADDRESS, Stage
-from pipelines.plan.storage import codec_of
+from pipelines.plan.storage import codec_for, codec_of
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.motion import Tvl1Parameters
 from pipelines.settings.sections import Section
@@ -43,8 +43,8 @@ from pipelines.settings.values import ENCODER_PREFIX
 
 # Rules that have already run when an estimate is made.
 MANIFEST_RULES = ("generate_demo", "probe_videos", "build_manifest", "select_split")
-# From this stride on, H.264 spends most of its time on the frames that a clip skips.
-LONG_STRIDE = 4
+# The papers' clips, by which a recipe is matched to a measured speed of loading.
+MOSI_STRIDE, MODIST_STRIDE, MODIST_TUNED_FRAMES = 4, 8, 32
 # The peak memory of `fit_clusters`, in multiples of its sample.
 UNIT_COPIES = 6
 # PCA axes of trajectory descriptors that explain 90 % of their variance, on two clips of UCF101.
@@ -56,7 +56,8 @@ def job_groups(plan: Plan, jobs: Iterable[Job]) -> list[tuple[Jobs, list[Job]]]:
     groups: dict[tuple[str, Work | None, tuple[Videos, ...], bool], list[Job]] = {}
     for job in jobs:
         if job.name not in (*MANIFEST_RULES, "fetch_weights"):
-            work = _work(plan, job.name, job.stage) if job.name in WORK else None
+            dataset = job.wildcards.get("dataset", "")
+            work = _work(plan, job.name, job.stage, dataset) if job.name in WORK else None
             videos = _videos(plan, job.name, job.wildcards) if work else ()
             groups.setdefault((job.name, work, videos, True), []).append(job)
             if job.name == "pretrain" and (extra := _extra_work(plan, job.stage)):
@@ -82,8 +83,12 @@ def grouped(plan: Plan, jobs: Iterable[Job], rows: Mapping[str, Iterable[Job]]) 
 
 
 @functools.cache
-def _work(plan: Plan, rule: str, stage: Stage) -> Work | None:
-    return WORK[rule](plan, stage)
+def _work(plan: Plan, rule: str, stage: Stage, dataset: str) -> Work | None:
+    work = WORK[rule](plan, stage)
+    # These stages serve all datasets, whose frames may differ in their codec.
+    if isinstance(work, Decoding):
+        return replace(work, codec=codec_for(plan, stage, dataset))
+    return _features(plan, stage, dataset) if isinstance(work, FeatureExtraction) else work
 
 
 def _earlier(plan: Plan, stage: Stage, name: str) -> Stage:
@@ -97,13 +102,27 @@ def _frames(stage: Stage) -> FramesConfig:
 
 def _decoding(_: Plan, stage: Stage) -> Work:
     excerpt = stage.settings.get("excerpt")
-    return Decoding(_frames(stage), codec_of(stage), tuple(excerpt) if excerpt else None)
+    return Decoding(_frames(stage), excerpt=tuple(excerpt) if excerpt else None)
+
+
+def _clips(stage: Stage) -> ClipConfig:
+    clips = stage.settings.get("clips") or stage.settings["recipe"]["clips"]
+    return msgspec.convert(clips, ClipConfig)
+
+
+def network_work(plan: Plan, stage: Stage) -> Training | Testing | None:
+    """Return the work of a stage that trains or tests a network on stored clips."""
+    if "index" not in stage.made_from:
+        return None
+    if "recipe" in stage.settings:
+        return _training(plan, stage)
+    return _testing(plan, stage) if stage.command in TESTS else None
 
 
 def _training(plan: Plan, stage: Stage) -> Training:
     recipe, backbone = stage.settings["recipe"], stage.settings["backbone"]
     common = {key: recipe[key] for key in RecipeConfig.__struct_fields__ if key in recipe}
-    clips = msgspec.convert(stage.settings.get("clips") or recipe["clips"], ClipConfig)
+    clips = _clips(stage)
     is_modist = recipe.get("objective") == "modist"
     # MoDist takes two clips of a video and trains on one; the other goes to the momentum encoder.
     clips_per_video = 1 if is_modist else None
@@ -175,14 +194,43 @@ def _loading(plan: Plan, stage: Stage, num_frames: int) -> tuple[Loading, ...]:
     return tuple(loading)
 
 
-def _clip_stores(plan: Plan, stage: Stage) -> list[str]:
+def _clip_stores(plan: Plan, stage: Stage, dataset: str = "") -> list[str]:
     """Return the names of the measured loading speeds of a stage's frames and flow."""
-    names = [name for name in ("frames", "flow") if name in stage.made_from]
-    stores = [f"{name} {codec_of(_earlier(plan, stage, name))}" for name in names]
-    clips = stage.settings.get("clips") or stage.settings["recipe"]["clips"]
-    if "frames h264" in stores and clips["stride"] >= LONG_STRIDE:
-        stores[stores.index("frames h264")] += " strided"
+    stores = []
+    if "frames" in stage.made_from:
+        datasets = dataset or stage.made_from["dataset"]
+        codec = codec_for(plan, _earlier(plan, stage, "frames"), datasets)
+        stores.append(f"{sample_paper(stage)} {_sample_phase(stage)} {codec}")
+    if "flow" in stage.made_from:
+        stores.append(f"flow {codec_of(_earlier(plan, stage, 'flow'))}")
     return stores
+
+
+def _objective(stage: Stage) -> str:
+    return str(stage.settings.get("recipe", {}).get("objective", ""))
+
+
+def sample_paper(stage: Stage) -> str:
+    """Return the paper whose measured samples are most like a stage's."""
+    clips = _clips(stage)
+    if _objective(stage) == "mosi":
+        return "MoSI"
+    if _objective(stage) == "modist" or clips.stride >= MODIST_STRIDE:
+        return "MoDist"
+    if clips.stride >= MOSI_STRIDE:
+        return "MoSI"
+    return "Video LA" if clips.has_resized_crops else "MotionFit"
+
+
+def _sample_phase(stage: Stage) -> str:
+    paper = sample_paper(stage)
+    if paper == "MoDist" and _clips(stage).num_frames < MODIST_TUNED_FRAMES:
+        return "pretraining"  # Its other clips outlast a video, and repeat the last frame.
+    if stage.command in TESTS:
+        return "test"
+    if paper == "MoSI":  # Its pretraining loads single frames.
+        return "pretraining" if _objective(stage) == "mosi" else "fine-tuning"
+    return "fine-tuning" if stage.command == "finetune" else "pretraining"
 
 
 def _frames_of_maps(plan: Plan, stage: Stage) -> FramesConfig:
@@ -247,15 +295,15 @@ def _people(_: Plan, stage: Stage) -> Work | None:
     return PeopleDetection(people["detector"], people["every_frames"])
 
 
-def _features(plan: Plan, stage: Stage) -> FeatureExtraction:
+def _features(plan: Plan, stage: Stage, dataset: str = "") -> FeatureExtraction:
     teacher = _earlier(plan, stage, "network")
     clips = msgspec.convert(stage.settings["clips"], ClipConfig)
     step, frames = stage.settings["features"]["step"], _frames(_earlier(plan, teacher, "index"))
-    store = _clip_stores(plan, teacher)[0]
+    store = _clip_stores(plan, teacher, dataset)[0]
     return FeatureExtraction(teacher.settings["backbone"], clips, step, frames, store)
 
 
-def _testing(plan: Plan, stage: Stage) -> Work:
+def _testing(plan: Plan, stage: Stage) -> Testing:
     network = _earlier(plan, stage, "model") if "model" in stage.made_from else stage
     backbone = network.settings["backbone"]
     clips = msgspec.convert(stage.settings["clips"], ClipConfig)
@@ -298,23 +346,24 @@ def _clustering(plan: Plan, stage: Stage) -> Clustering | None:
     kmeans, recipe = stage.settings.get("clustering"), stage.settings.get("recipe", {})
     options, size, times = recipe.get("options", {}), 0, 1
     if kmeans is None:
-        if recipe["objective"] != "local_aggregation" or options["space"] == "trajectories":
+        if _objective(stage) != "local_aggregation" or options["space"] == "trajectories":
             return None
         kmeans, size = options["kmeans"], options["embedding_dim"]
         times = recipe["schedule"]["length"] if recipe["schedule"]["unit"] == "epochs" else 1
     if options.get("space", "joint") == "joint":
         size += _earlier(plan, stage, "vectors").settings["sketch"]["size"]
     times *= kmeans["num_clusterings"]
-    return Clustering(size, kmeans["num_clusters"], kmeans["num_iterations"], times)
+    return Clustering(size, kmeans["num_clusters"], kmeans["num_iterations"], times, bool(recipe))
 
 
+TESTS = ("test_model", "retrieve")
 PRETRAININGS = ("self_train", "distill_motion", "train_supervised", "pretrain")
 WORK: Mapping[str, Callable[[Plan, Stage], Work | None]] = {
     **dict.fromkeys(PRETRAININGS, _pretraining),
     **dict.fromkeys(["train_teacher", "finetune", "finetune_detector"], _training),
     **dict.fromkeys(["track_trajectories", "sample_descriptors", "encode_fisher"], _tracking),
-    **dict.fromkeys(["test_model", "retrieve"], _testing),
     "decode_frames": _decoding,
+    **dict.fromkeys(TESTS, _testing),
     "extract_flow": _flow,
     "extract_edges": _maps,
     "detect_people": _people,

@@ -101,7 +101,7 @@ class Volume(NamedTuple):
 class Loading(Config):
     """Data loaded each time a video is sampled."""
 
-    store: str  # "frames", "flow" or "motion maps", then the codec.
+    store: str  # "flow", "motion maps" or a sample such as "MoSI test", then the codec.
     size: Size  # Size of the stored frames.
     num_frames: int
 
@@ -198,13 +198,15 @@ class Clustering(Task):
     num_clusters: int
     num_iterations: int
     times: int
+    is_in_training: bool = False  # If so, it runs on the training's device.
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         # One pass over all pairs per iteration, one for the inertia and one for the assignment.
         passes = self.times * (self.num_iterations + 2)
         pairs = passes * len(videos) * self.num_clusters
         amount = 2 * pairs * (self.num_features + PAIR_COLUMNS) / 1e12
-        return Volume(amount, "10^12 operations", (("cluster", ""),), "clusters", None, 0)
+        speeds = (("recluster" if self.is_in_training else "cluster", ""),)
+        return Volume(amount, "10^12 operations", speeds, "clusters", None, 0, self.is_in_training)
 
     def memory_gb(self, num_videos: float) -> float:
         """Return the memory per process, which holds raw, centred and sorted vectors."""
@@ -287,7 +289,7 @@ class FeatureExtraction(Task):
     clips: ClipConfig
     step: int | None
     frames: FramesConfig
-    store: str = "frames jpeg"  # See `Loading`.
+    store: str = "MotionFit pretraining jpeg"  # See `Loading`.
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         span = (self.clips.num_frames - 1) * self.clips.stride + 1

@@ -6,21 +6,23 @@ The resource `preprocessing` therefore limits those jobs to the cores that the G
 """
 
 import logging
+import math
 import os
 import sys
 from collections.abc import Callable, Iterable, Mapping
 
 from pipelines.costs.hardware import count_gpus
+from pipelines.costs.loader_workers import DEFAULT_WORKERS
 from pipelines.costs.schedule import Demand, Resources
 from pipelines.io.threads import num_processors
 from pipelines.plan.job import Job, Snakemake, Wildcards
 from pipelines.runner.jobs import requests_gpu
+from pipelines.runner.machine import memory_mb
 from pipelines.runner.slurm import Cluster
 from pipelines.settings.sections import Section
 
 PREPROCESSING = "preprocessing"
-# The loader workers that a process asks for. They keep an H200 busy with MotionFit's clips.
-MAX_WORKERS = 8
+MEMORY_SHARE = 0.9  # Of a machine's or node's memory, for jobs.
 JOB_CORES = "PIPELINE_JOB_CORES"  # Environment variable with a Slurm job's cores on each node.
 
 log = logging.getLogger(__name__)
@@ -92,17 +94,51 @@ class Cores:
         return not self._is_local and self._compute["device"] != "cpu"
 
     def threads(
-        self, num_processes: int = 1, gpus: Callable[[Wildcards], int] = lambda wildcards: 1
+        self,
+        num_processes: int = 1,
+        gpus: Callable[[Wildcards], int] = lambda wildcards: 1,
+        workers: Callable[[Wildcards, float], int] = lambda wildcards, memory_mb: DEFAULT_WORKERS,
     ) -> Callable[[Wildcards], int]:
-        """Return a rule's `threads`: those that compute, and one for each loader worker."""
+        """Return a rule's `threads`: those that compute, and one for each loader worker.
+
+        `workers` returns how many a process wants, given its share of the memory.
+        """
 
         def count(wildcards: Wildcards) -> int:
-            has_gpu = bool(gpus(wildcards))
-            return num_processes * self._per_process(self._is_reserving, has_gpu, num_processes)
+            has_gpu, wanted = bool(gpus(wildcards)), DEFAULT_WORKERS
+            if self._workflow.remote_exec and JOB_CORES in os.environ:
+                wanted = int(os.environ[JOB_CORES])
+            elif self.num_gpus or self.is_for_cluster_gpus():
+                wanted = workers(wildcards, MEMORY_SHARE * self._memory_mb_per_process())
+            cores = self._per_process(self._is_reserving, wanted, has_gpu, num_processes)
+            return num_processes * cores
 
         return count
 
-    def _per_process(self, is_reserving: bool, has_gpu: bool = True, num_processes: int = 1) -> int:
+    def _memory_mb_per_process(self) -> float:
+        if not self._is_local:
+            return self._cluster.memory_mb_per_gpu()
+        total_mb, resources = memory_mb(), self._workflow.global_resources
+        if "mem_mb" in resources:
+            total_mb = min(total_mb, resources["mem_mb"].value)
+        return total_mb / self._num_slots()
+
+    def max_retry_mb(self, num_workers: int) -> float:
+        """Return the memory up to which a job's request may grow.
+
+        Workers beyond the default may fill a node, which would refuse twice their memory.
+        """
+        if self._compute["num_workers"] is None and num_workers > DEFAULT_WORKERS:
+            return self._cluster.memory_mb_per_gpu_node()
+        return math.inf
+
+    def _per_process(
+        self,
+        is_reserving: bool,
+        wanted_workers: int = DEFAULT_WORKERS,
+        has_gpu: bool = True,
+        num_processes: int = 1,
+    ) -> int:
         num_threads, num_workers = self._compute["num_threads"], self._compute["num_workers"]
         if num_workers is not None:
             return int(num_threads + num_workers)
@@ -117,7 +153,7 @@ class Cores:
             available = int(os.environ.get(JOB_CORES, self.num_cores)) // num_processes
         else:
             available = self._cluster.cores_per_process(has_gpu)
-        return int(max(num_threads, min(available, num_threads + MAX_WORKERS)))
+        return int(max(num_threads, min(available, num_threads + wanted_workers)))
 
     def _num_slots(self) -> int:
         """Return how many processes can use a GPU at once."""
@@ -137,20 +173,22 @@ class Cores:
         """Return the jobs and limits after `reserve`; None if no GPU job could gain from it."""
         needs = [demand.needs for demand in jobs.values()]
         is_contested = any(need.gpus for need in needs) and any(n.preprocessing for n in needs)
-        if not (self.num_gpus and is_contested) or self._unreserved_cores() < 1:
+        if not (self.num_gpus and is_contested):
             return None
-        full, reduced = self._per_process(is_reserving=False), self._per_process(is_reserving=True)
-        reserving = dict(jobs)
+        most_cores = max(need.cores // need.gpus for need in needs if need.gpus)
+        most_workers = max(DEFAULT_WORKERS, most_cores - self._compute["num_threads"])
+        reserved = self._per_process(is_reserving=True, wanted_workers=most_workers)
+        num_unreserved = self.num_cores - self._num_slots() * reserved
+        if num_unreserved < 1:
+            return None
+        reserving, default = dict(jobs), self._per_process(is_reserving=False)
         for job, demand in jobs.items():
-            if demand.needs.cores % full == 0:  # These are the threads of `self.threads`.
-                needs_then = demand.needs._replace(cores=demand.needs.cores // full * reduced)
-                reserving[job] = demand._replace(needs=needs_then)
-        return reserving, self.limits()._replace(preprocessing=self._unreserved_cores())
+            if demand.needs.gpus or demand.needs.cores == default:  # These use `self.threads`.
+                cores = min(demand.needs.cores, reserved * max(1, demand.needs.gpus))
+                reserving[job] = demand._replace(needs=demand.needs._replace(cores=cores))
+        return reserving, self.limits()._replace(preprocessing=num_unreserved)
 
-    def reserve(self) -> None:
+    def reserve(self, limits: Resources) -> None:
         """Keep up to half of the cores for the GPU jobs. Call this before the first job."""
         self._is_reserving = True
-        self._workflow.register_resource(PREPROCESSING, self._unreserved_cores())
-
-    def _unreserved_cores(self) -> int:
-        return int(self.num_cores - self._num_slots() * self._per_process(is_reserving=True))
+        self._workflow.register_resource(PREPROCESSING, limits.preprocessing)

@@ -1,8 +1,9 @@
-"""Environment variables of jobs, the run lock, and the temporary folder.
+"""Environment variables of jobs, the machine's memory, the run lock, and the temporary folder.
 
 None of these affects a content hash.
 """
 
+import functools
 import json
 import logging
 import os
@@ -15,11 +16,14 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
+import psutil
+
 from pipelines.io import memory_budget
 from pipelines.io.atomic import remove_partial_files
 from pipelines.io.errors import MachineError, PipelineError
 from pipelines.io.provenance import is_installed
 from pipelines.io.system import kill_command, lock
+from pipelines.io.threads import num_processors
 from pipelines.plan.stage import SETTINGS_FOLDER
 from pipelines.settings.load import Settings
 
@@ -63,6 +67,22 @@ def job_environment(settings: Settings, root: Path) -> dict[str, str]:
         folders = dict.fromkeys(filter(None, [str(root), *inherited]))
         variables["PYTHONPATH"] = os.pathsep.join(folders)
     return {name: str(value) for name, value in variables.items()}
+
+
+# A container's limit in bytes, with cgroups v2 and v1.
+MEMORY_LIMITS = ("/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes")
+
+
+@functools.cache
+def memory_mb() -> float:
+    """Return the memory of this machine, or of the container or Slurm allocation of this run."""
+    limits = [psutil.virtual_memory().total / 1e6]
+    for path in MEMORY_LIMITS:
+        with suppress(OSError, ValueError):
+            limits.append(int(Path(path).read_bytes()) / 1e6)
+    limits.append(int(os.getenv("SLURM_MEM_PER_NODE") or 0))
+    limits.append(int(os.getenv("SLURM_MEM_PER_CPU") or 0) * num_processors())
+    return float(min(filter(None, limits)))
 
 
 # One run per folder at a time. Both locks are released when their process ends, also after

@@ -25,7 +25,7 @@ PARTITION_FILE_VARIABLE = "SNAKEMAKE_SLURM_PARTITIONS"
 ANY_NUMBER_OF_GPUS = 1_000_000
 TIMEOUT_SECONDS = 60
 # A line of `sinfo`. "32+" means that the nodes have 32 cores or more.
-_NODES = re.compile(r"^(\S+)\|(\w+)\|(\S+)\|(\d+)\+?\|(.*)", re.MULTILINE)
+_NODES = re.compile(r"^(\S+)\|(\w+)\|(\S+)\|(\d+)\+?\|(\d+)\+?\|(.*)", re.MULTILINE)
 # The jobstep plugin (0.6.1) starts `srun` without SLURM_CONF, which some sites depend on.
 SRUN_WRAPPER = Path(".snakemake/bin/srun")
 _SRUN_SCRIPT = b'#!/bin/sh\nexport SLURM_CONF="$PIPELINE_SLURM_CONF"\nexec "$PIPELINE_SRUN" "$@"\n'
@@ -61,22 +61,26 @@ class Partition(NamedTuple):
     # On its smallest nodes. A job that asks for more may be refused, or leave a GPU without cores.
     cores_per_node: float
     cores_per_gpu: float
+    memory_mb_per_gpu: float
+    memory_mb_per_gpu_node: float
 
 
 def read_partitions(*options: str) -> dict[str, Partition]:
     """Return the partitions that `sinfo` lists; it prints one line per kind of node."""
     partitions: dict[str, Partition] = {}
-    lines = ask("sinfo", "--noheader", "--format=%P|%a|%l|%c|%G", *options) or ""
-    for marked, state, limit, cpus, gres in re.findall(_NODES, lines):
+    lines = ask("sinfo", "--noheader", "--format=%P|%a|%l|%c|%m|%G", *options) or ""
+    for marked, state, limit, cpus, memory, gres in re.findall(_NODES, lines):
         name, num_cores = marked.removesuffix("*"), int(cpus)
         num_gpus = sum(map(int, re.findall(r"\bgpu:(?:[^:,(]+:)*(\d+)", gres)))
-        cores: tuple[float, float] = num_cores, num_cores // num_gpus if num_gpus else math.inf
+        sizes = [num_cores, math.inf, math.inf, math.inf]
+        if num_gpus:
+            sizes = [num_cores, num_cores // num_gpus, int(memory) // num_gpus, int(memory)]
         has_gpus = bool(re.search(r"\bgpu\b", gres))
         if earlier := partitions.get(name):
             has_gpus |= earlier.has_gpus
-            cores = min(cores[0], earlier.cores_per_node), min(cores[1], earlier.cores_per_gpu)
+            sizes = [min(pair) for pair in zip(sizes, earlier[-len(sizes) :], strict=True)]
         is_default = marked != name
-        partitions[name] = Partition(is_default, state == "up", has_gpus, _minutes(limit), *cores)
+        partitions[name] = Partition(is_default, state == "up", has_gpus, _minutes(limit), *sizes)
     return partitions
 
 
@@ -155,6 +159,15 @@ class Cluster:
         if has_gpu:
             limits += [partition.cores_per_gpu for partition in partitions]
         return min(limits, default=math.inf)
+
+    def memory_mb_per_gpu(self) -> float:
+        """Return one GPU's share of a node's memory; 0 if that is unknown."""
+        shares = [partition.memory_mb_per_gpu for partition in self._listed(self._gpu)]
+        return min(filter(math.isfinite, shares), default=0)
+
+    def memory_mb_per_gpu_node(self) -> float:
+        sizes = [partition.memory_mb_per_gpu_node for partition in self._listed(self._gpu)]
+        return min(sizes, default=math.inf)
 
     def _listed(self, names: object) -> list[Partition]:
         parts = str(names).strip("'\"").split(",")

@@ -259,7 +259,7 @@ class SnakemakeRun:
         if reserved := self.cores.with_reserved_cores(jobs):
             overlapping = forecast.forecast(self._plan, *reserved)
             if overlapping.seconds <= estimate.seconds:
-                self.cores.reserve()
+                self.cores.reserve(limits=reserved[1])
                 return overlapping
         return estimate
 

@@ -150,7 +150,7 @@ class ComputeConfig(Config):
     # threads and processes.
     num_threads: Count = 1
     # Data loader workers per process; null means one for each further core that the job has. A job
-    # on a GPU asks for up to 8 such cores, and one on the CPU for none.
+    # on a GPU asks for [those that its recipe needs](gpu.md#cores), and one on the CPU for none.
     num_workers: Annotated[int, Meta(ge=0)] | None = None
     # Cache of decoded frames and flow in each process, in 10^6 bytes, divided among its workers.
     # Motion maps and an image teacher's features have another of this size. For a small network,

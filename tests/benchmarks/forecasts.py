@@ -5,7 +5,7 @@ In an empty folder, with the clone on PYTHONPATH and a simulated GPU:
     python -m tests.simulated_cuda.machines "RTX 4090" python -m tests.benchmarks.forecasts
 
 It writes forecasts.csv: the steps of docs/table5.md on 16 cores, each without the jobs of earlier
-steps, its cheap checks, and the totals of each paper.
+steps, its cheap checks, each paper's main table on 16 and 32 cores, and the totals of each paper.
 """
 
 import json
@@ -20,7 +20,7 @@ import yaml
 
 from pipelines.costs import estimates, forecast
 from pipelines.costs.build_plan import Paper
-from pipelines.costs.work import Jobs
+from pipelines.costs.work import Jobs, Training
 from pipelines.runner import snakemake_run, start
 from tests.benchmarks.sleeping_jobs import WORKFLOW, pretend_full_size, write_datasets
 
@@ -33,6 +33,25 @@ STEPS = {
     "main comparison, three splits": MAIN,
     "other rows": {},
 }
+MAIN_TABLES = "table5", "modist_table2", "mosi_table1", "idt_table1"
+EIGHT_WORKERS = {"compute": {"num_workers": 8}, "storage": {"frames": "h264"}}
+
+
+def read_mb_per_second(plan, jobs):
+    """Return the highest rate at which a training reads frames and motion maps."""
+    measured, rates = estimates.measured_throughputs(), [0]
+    for group, (job, *_) in forecast.job_groups(plan, jobs):
+        if isinstance(group.work, Training) and group.work.loading:
+            samples = {
+                part.dataset: forecast.sample_videos(plan, part.dataset) for part in group.videos
+            }
+            videos = [video for part in group.videos for video in part.like(samples[part.dataset])]
+            loaded = group.work.volume(videos).loaded_mp
+            num_bytes = sum(mp * measured.get(("read", store, "disk"), 0) for store, mp in loaded)
+            total = estimates.Total.of(estimates.estimate_from_samples([group], samples))
+            hours = max(total.gpu_hours, total.loading_hours / (jobs[job].needs.cores - 1))
+            rates.append(group.repeats * num_bytes / 1e6 / (3600 * hours))
+    return max(rates)
 
 
 def add_row(name, profile, total, **cells):
@@ -43,14 +62,14 @@ def add_row(name, profile, total, **cells):
         file.write(f"{json.dumps(row)}\n")
 
 
-def dry_run(target, *options):
-    pretend_full_size(NUM_CORES)
+def dry_run(target, *options, num_cores=NUM_CORES):
+    pretend_full_size(num_cores)
     sys.argv = ["snakemake", target, "-n", "-s", str(WORKFLOW / "Snakefile"), "--quiet", "all"]
-    sys.argv += ["--cores", str(NUM_CORES), *options]
+    sys.argv += ["--cores", str(num_cores), *options]
     start.run_snakemake()
 
 
-def forecast_step(name, config, done, table="ucf101_table5"):
+def forecast_step(name, config, done, table="ucf101_table5", num_cores=NUM_CORES):
     def waiting_jobs(session):
         jobs = all_jobs(session)
         waiting = dict.fromkeys(job for job in jobs if job.outputs[0] not in finished)
@@ -61,7 +80,10 @@ def forecast_step(name, config, done, table="ucf101_table5"):
 
     def lines(plan, jobs, predict):
         estimate = predict()
-        add_row(name, "1_gpu", estimate.total, hours=estimate.seconds / 3600)
+        rate = read_mb_per_second(plan, jobs)
+        add_row(
+            name, "1_gpu", estimate.total, hours=estimate.seconds / 3600, read_mb_per_second=rate
+        )
         done.extend([str(job.outputs[0]) for job in jobs if job.name != "build_table"])
         return []
 
@@ -69,7 +91,7 @@ def forecast_step(name, config, done, table="ucf101_table5"):
     snakemake_run.SnakemakeRun._waiting_jobs = waiting_jobs
     forecast.dry_run_lines = lines
     Path("step.yaml").write_text(json.dumps(config))
-    dry_run(f"results/{table}.csv", *PROFILE, "--configfile", "step.yaml")
+    dry_run(f"results/{table}.csv", *PROFILE, "--configfile", "step.yaml", num_cores=num_cores)
 
 
 def forecast_papers(*options):
@@ -100,6 +122,14 @@ def main():
     for name, target in STEPS.items():
         run(forecast_step, name, {"targets": {"ucf101": target}}, done)
     run(forecast_step, "all rows at once", {}, [])
+    for table in MAIN_TABLES:
+        target = f"ucf101_{table}"
+        run(forecast_step, f"{table}, 32 cores", {}, [], target, 32)
+        if table != "table5":  # "All rows at once" has 16 cores.
+            run(forecast_step, f"{table}, 16 cores", {}, [], target)
+            run(
+                forecast_step, f"{table}, 32 cores, 8 workers, H.264", EIGHT_WORKERS, [], target, 32
+            )
     shutil.copytree(EXAMPLES / "tables", "tables")
     Path("data/weights").mkdir()
     Path("data/weights/maclr.pyth").touch()

@@ -1,4 +1,4 @@
-"""Table 5's real jobs under Snakemake's real scheduler, with commands that only sleep.
+"""A table's real jobs under Snakemake's real scheduler, with commands that only sleep.
 
 In an empty folder, with the clone on PYTHONPATH:
 
@@ -24,7 +24,8 @@ from msgspec.structs import replace
 
 import pipelines
 from pipelines.costs import forecast, work
-from pipelines.runner import snakemake_run, start
+from pipelines.plan import storage
+from pipelines.runner import cores, snakemake_run, start
 
 WORKFLOW = Path(pipelines.__file__).parents[1] / "workflow"
 # Empty files stand in for the videos of each dataset, and each counts as this many.
@@ -67,6 +68,8 @@ def pretend_full_size(num_cores):
 
     work.Videos.like, forecast.slowness = scaled, lambda: 1.0
     work.TYPICAL_VIDEOS["folder"] = work.TYPICAL_VIDEOS["kinetics"]  # For kinetics400_val.
+    storage.is_large = lambda plan, dataset: dataset.startswith("kinetics")
+    cores.memory_mb = lambda: 64_000
     os.sched_getaffinity = lambda pid: {*range(num_cores)}
 
 
@@ -130,6 +133,7 @@ class SleepingJobs:
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("cores", type=int)
+    parser.add_argument("--table", default="table5")
     parser.add_argument("--speed-up", type=float, default=400)
     parser.add_argument("--shards", type=float, default=1.0, help="share of the usual number")
     parser.add_argument("--until-training", action="store_true")
@@ -147,7 +151,7 @@ def main():
 
     forecast.estimate_from_samples, snakemake_run.run_job = stored, jobs
     pretend_full_size(args.cores)
-    sys.argv = ["snakemake", "results/ucf101_table5.csv", "-s", str(WORKFLOW / "Snakefile")]
+    sys.argv = ["snakemake", f"results/ucf101_{args.table}.csv", "-s", str(WORKFLOW / "Snakefile")]
     sys.argv += ["--workflow-profile", str(WORKFLOW / "profiles/1_gpu"), "--cores", str(args.cores)]
     sys.argv += [*args.options, "--quiet", "all"]
     try:

@@ -90,7 +90,8 @@ def test_clusters_of_kinetics_take_what_was_measured(papers):
 def test_modist_loads_a_query_and_a_key_of_frames_and_of_maps(papers):
     loadings = {group.work.loading for group in papers["MoDist"].jobs if group.rule == "pretrain"}
 
-    frames, maps = work.Loading("frames jpeg", 256, 16), work.Loading("motion maps jpeg", 256, 32)
+    frames = work.Loading("MoDist pretraining jpeg", 256, 16)
+    maps = work.Loading("motion maps jpeg", 256, 32)
     assert {(frames, maps), (frames,)} <= loadings
 
 

@@ -25,12 +25,16 @@ EVENTS = "results/events/days/new.csv"
 MOTIONFIT = "results/evaluation/ucf101/motionfit/split1/seed0/test.parquet"
 GOLDEN = Path(__file__).parent / "golden_plans/sbatch.yaml"
 NO_RESOURCE = r" --requeue| -D \S+"
-# Lines of `sinfo`: partition, state, time limit, and the cores and GPUs of a node.
-SMALL_CLUSTER = "main*|up|30:00|8|(null)", "a|up|30:00|8|gpu:1", "b|up|30:00|8|gpu:1"
+# Lines of `sinfo`: partition, state, time limit, and the cores, memory and GPUs of a node.
+SMALL_CLUSTER = (
+    "main*|up|30:00|8|256000|(null)",
+    "a|up|30:00|8|256000|gpu:1",
+    "b|up|30:00|8|256000|gpu:1",
+)
 LARGE_CLUSTER = (
-    "cpu*|up|8:00:00|64|(null)",
-    "gpu|up|2-00:00:00|64|gpu:4",
-    "few_cores|up|1-00:00:00|24|gpu:4",
+    "cpu*|up|8:00:00|64|256000|(null)",
+    "gpu|up|2-00:00:00|64|256000|gpu:4",
+    "few_cores|up|1-00:00:00|24|256000|gpu:4",
 )
 ACCEPT = "echo $$ | tee -a ids"
 REFUSE = "echo 'sbatch: error: QOSMaxSubmitJobPerUserLimit' >&2; exit 1"

@@ -2,8 +2,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from pipelines.costs import hardware
+from pipelines.costs import hardware, loader_memory
 from pipelines.costs.forecast import forecast, sample_videos
+from pipelines.costs.job_time import JobTime, describe_data_wait
+from pipelines.costs.loader_workers import affordable_workers, needed_workers
 from pipelines.costs.planned_work import job_groups
 from pipelines.costs.schedule import Demand, Resources, makespan
 from pipelines.io import gpu_slots
@@ -161,3 +163,36 @@ def test_a_measured_pretraining_takes_the_time_of_its_whole_job(make_plan):
     num_clips = recipe["schedule"]["length"] * recipe["batch_size"] * recipe["clips_per_video"]
     megapixels = num_clips * recipe["clips"]["num_frames"] * recipe["clips"]["crop_px"] ** 2 / 1e6
     assert estimate.seconds == pytest.approx(3600 * megapixels / 50, rel=0.02)
+
+
+def test_reclustering_runs_on_the_gpu_of_its_training(make_plan):
+    plan, source = make_plan(compute={"device": "cuda"}), "demo.split1"
+    job = job_at(plan, "pretrain", pretrain(plan, "paper", "video_la", source, 0), source=source)
+
+    estimate = forecast(plan, {job: Demand(Resources(9, 1), 2880, [])}, Resources(9, 1))
+
+    assert len(job_groups(plan, [job])) == 2
+    assert estimate.total.cpu_hours == 0
+
+
+@pytest.mark.parametrize(("num_cores", "hours", "num_lines"), [(9, 1, 1), (25, 1, 0), (9, 0.01, 0)])
+def test_a_long_wait_for_data_names_the_cores_that_end_it(num_cores, hours, num_lines):
+    compute = {"num_processes": 1, "num_threads": 1, "num_workers": None, "jobs_per_gpu": 1}
+
+    lines = [*describe_data_wait([JobTime(num_cores, True, hours, 32 * hours)], compute)]
+
+    assert ["75 %" in line and "30 cores" in line for line in lines] == [True] * num_lines
+
+
+def test_workers_follow_the_recipe_and_fit_the_memory(make_plan):
+    plan = make_plan(storage={"frames": "h264"}, set="training.common.precision=bfloat16")
+    modist, tiny, like_motionfit = (
+        pretrain(plan, preset, recipe, "demo.split1", 0)
+        for preset, recipe in (("modist", "modist"), ("demo", "modist"), ("paper", "vcop"))
+    )
+    memory = loader_memory.of_stage(plan, modist)
+
+    assert needed_workers(plan, tiny) == needed_workers(plan, like_motionfit) == 8
+    assert affordable_workers(plan, modist, 10**6) == needed_workers(plan, modist) > 16
+    assert affordable_workers(plan, modist, memory.total_mb(12)) == 12
+    assert affordable_workers(plan, modist, 0) == 8

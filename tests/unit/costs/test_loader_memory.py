@@ -8,9 +8,9 @@ from pipelines.costs.schedule import Demand, Resources
 
 
 @pytest.mark.parametrize(
-    ("num_cores", "free_mb", "has_warning"), [(9, 64, True), (9, 5000, False), (1, 64, False)]
+    ("num_cores", "free_mb", "has_warning"), [(9, 64, True), (9, 400, False), (1, 64, False)]
 )
-def test_the_batches_of_all_workers_must_fit_shared_memory(
+def test_the_buffers_of_all_workers_must_fit_shared_memory(
     monkeypatch, tmp_path, num_cores, free_mb, has_warning
 ):
     recipe, clips = {"batch_size": 64, "clips_per_video": 1}, {"num_frames": 32, "crop_px": 224}
@@ -24,4 +24,4 @@ def test_the_batches_of_all_workers_must_fit_shared_memory(
 
     warning = loader_memory.shared_memory_warning(plan, {job: Demand(Resources(num_cores), 1, [])})
 
-    assert "4,933 MB" in warning if has_warning else not warning  # 16 batches of 308 MB
+    assert "347 MB" in warning if has_warning else not warning  # 24 parts of 3 clips

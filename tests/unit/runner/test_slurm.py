@@ -15,9 +15,10 @@ from pipelines.runner import slurm, slurm_queue
 from pipelines.settings.checks import as_plain
 from pipelines.settings.config_file import ComputeConfig
 
-BATCH = "batch*|up|4:00:00|32+|(null)\n"
-ACCEL = "accel|up|1-00:00:00|24|gpu:a100:4(S:0-1),lscratch:800\naccel|up|1-00:00:00|16|(null)\n"
-OTHER = "2080|up|infinite|96|gpu:8\n"
+BATCH = "batch*|up|4:00:00|32+|256000|(null)\n"
+ACCEL = "accel|up|1-00:00:00|24|256000|gpu:a100:4(S:0-1),lscratch:800\n"
+ACCEL += "accel|up|1-00:00:00|16|256000|(null)\n"
+OTHER = "2080|up|infinite|96|256000|gpu:8\n"
 
 
 @pytest.fixture
@@ -56,8 +57,8 @@ def submit(monkeypatch, tmp_path):
         (BATCH + ACCEL + OTHER, 1, {"slurm_gpu_partition": 2080}, "2080", 2880),
         (BATCH + ACCEL + OTHER, 1, {"slurm_gpu_partition": "2080,accel"}, "2080,accel", 1440),
         (BATCH + ACCEL + OTHER, 1, {"slurm_partition": "accel"}, "accel", 1440),
-        ("all*|up|30:00|4|gpu:1\n" + ACCEL, 0, {}, "all", 30),
-        ("all*|up|30:00|4|gpu:1\n" + ACCEL, 1, {}, "all", 30),
+        ("all*|up|30:00|4|256000|gpu:1\n" + ACCEL, 0, {}, "all", 30),
+        ("all*|up|30:00|4|256000|gpu:1\n" + ACCEL, 1, {}, "all", 30),
         # Without a default, or without an answer, Slurm decides.
         (BATCH.replace("*", "") + ACCEL, 1, {}, None, 2880),
         (None, 1, {}, None, 2880),

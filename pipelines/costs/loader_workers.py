@@ -1,0 +1,40 @@
+"""The number of loader workers that keep a GPU busy with a stage's clips."""
+
+import functools
+import math
+
+from pipelines.costs import loader_memory
+from pipelines.costs.estimates import estimate_from_samples
+from pipelines.costs.planned_work import network_work, sample_paper
+from pipelines.costs.work import OTHER_VIDEO, Jobs, Videos
+from pipelines.plan.plan import Plan
+
+# Every job on a GPU asks for this many. They keep an H200 busy with MotionFit's clips.
+DEFAULT_WORKERS = 8
+# A core may be a hyperthread, or slower than the measured one.
+HEADROOM = 1.5
+# On smaller clips, a GPU is far slower than its operations suggest.
+MIN_CROP_PX = 112
+
+
+@functools.cache
+def needed_workers(plan: Plan, stage: str | None) -> int:
+    """Return the workers of each process, by the reference speeds of loading and of the GPU."""
+    if not stage or not (work := network_work(plan, plan.stages[stage])):
+        return DEFAULT_WORKERS
+    if work.clips.crop_px < MIN_CROP_PX or sample_paper(plan.stages[stage]) == "MotionFit":
+        return DEFAULT_WORKERS
+    jobs = Jobs("", 1, work, (Videos("any", num_videos=1),))
+    (hours,) = estimate_from_samples([jobs], {"any": [OTHER_VIDEO]}).to_dict("records")
+    if not hours["gpu_hours"] > 0:  # It is NaN for a network of unknown speed.
+        return DEFAULT_WORKERS
+    count = math.ceil(HEADROOM * hours["loading_hours"] / hours["gpu_hours"])
+    return max(DEFAULT_WORKERS, loader_memory.of_stage(plan, stage).usable_workers(count))
+
+
+def affordable_workers(plan: Plan, stage: str | None, memory_mb: float) -> int:
+    """Return the needed workers. Those beyond the default must fit the loader into `memory_mb`."""
+    count, memory = needed_workers(plan, stage), loader_memory.of_stage(plan, stage)
+    while count > DEFAULT_WORKERS and memory.total_mb(count) > memory_mb:
+        count -= 1
+    return count

@@ -59,7 +59,8 @@ def load_items(
         return
     batches = ([key] for key in keys)
     for tensors, (other,) in _load_in_parts(dataset, batches, num_workers, pin_memory):
-        yield default_convert(other) | {name: values[0] for name, values in tensors.items()}
+        item = default_convert(other)  # type: ignore[no-untyped-call]
+        yield item | {name: values[0] for name, values in tensors.items()}
 
 
 class StackLayout(NamedTuple):

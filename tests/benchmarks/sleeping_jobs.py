@@ -63,7 +63,7 @@ def pretend_full_size(num_cores):
     like = work.Videos.like
 
     def scaled(videos, sample):
-        count = VIDEOS_PER_FILE[videos.dataset] * videos.num_videos
+        count = VIDEOS_PER_FILE.get(videos.dataset, 1) * videos.num_videos
         return like(replace(videos, num_videos=count), sample)
 
     work.Videos.like, forecast.slowness = scaled, lambda: 1.0

@@ -23,7 +23,7 @@ from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import digest_of, write_bytes
 from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError, ContractError
-from pipelines.io.provenance import written_by
+from pipelines.io.provenance import WRITTEN_BY, written_by
 from pipelines.io.written_files import check_output
 
 if TYPE_CHECKING:
@@ -127,8 +127,11 @@ def check_model_output(folder: Path) -> None:
 
 
 def _belongs_to_model(path: Path) -> bool:
-    config = path.with_name(CONFIG)
-    return config.is_file() and b'"weights_sha256"' in config.read_bytes()
+    config, card = path.with_name(CONFIG), path.with_name(CARD)
+    if config.is_file():
+        return b'"weights_sha256"' in config.read_bytes()
+    # An interrupted export has no config yet, but writes its card first.
+    return card.is_file() and WRITTEN_BY.encode() in card.read_bytes()
 
 
 def is_exported_onnx(path: Path) -> bool:
@@ -151,8 +154,8 @@ def write_model(folder: Path, config: ModelConfig, arrays: Arrays, card: str) ->
     for name in (CONFIG, ONNX):
         (folder / name).unlink(missing_ok=True)
     weights = packed(arrays)
-    write_bytes(folder / WEIGHTS, weights)
     write_bytes(folder / CARD, f"{card}\n{written_by()}\n".encode())
+    write_bytes(folder / WEIGHTS, weights)
     config = msgspec.structs.replace(config, weights_sha256=digest_of(weights))
     text = msgspec.json.format(msgspec.json.encode(config), indent=2)
     write_bytes(folder / CONFIG, text + b"\n")

@@ -15,6 +15,7 @@ from pipelines.io.version import __version__, read_commit
 from pipelines.moved import names_today
 
 NAME = "motion-pipelines"
+WRITTEN_BY = f"Written by {NAME}"
 PACKAGE = Path(__file__).resolve().parents[1]
 
 
@@ -106,7 +107,7 @@ def code_version() -> str:
 
 def written_by() -> str:
     """Return the last line of model cards and reports."""
-    return f"Written by {NAME} {code_version()}."
+    return f"{WRITTEN_BY} {code_version()}."
 
 
 def sampled_digest(path: Path) -> str:

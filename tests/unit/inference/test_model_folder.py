@@ -1,7 +1,7 @@
 import pytest
 
 from pipelines import load_model
-from pipelines.inference.model_folder import CARD, CONFIG, WEIGHTS, write_model
+from pipelines.inference.model_folder import CARD, CONFIG, WEIGHTS, check_model_output, write_model
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.provenance import written_by
 from tests.unit.inference.conftest import build_model, build_parts
@@ -47,3 +47,12 @@ def test_the_error_for_a_path_beside_a_model_names_the_model(folder, name):
     folder.with_name("mine.html").touch()
     with pytest.raises(ConfigError, match=r"use .*mine_model"):
         load_model(folder.with_name(name))
+
+
+def test_an_interrupted_export_may_be_replaced_but_not_foreign_weights(folder):
+    (folder / CONFIG).unlink()
+    check_model_output(folder)
+
+    (folder / CARD).write_text("# Another model")
+    with pytest.raises(ConfigError, match=WEIGHTS):
+        check_model_output(folder)

@@ -305,13 +305,13 @@ class Model:
         try:
             with as_file(video) as path:
                 scores = [member.score_file(path) for member in self.members]
-                self._warn_if_small(path)
+                self._warn_if_small(path, name_of(video))
         except (UnreadableVideoError, MachineError) as error:
             return Unusable(name_of(video), error)
         return self._combine(name_of(video), scores)
 
-    def _warn_if_small(self, video: Path) -> None:
-        for remark in on_small_frames(video, self.config.min_side_px):
+    def _warn_if_small(self, video: Path, name: str = "") -> None:
+        for remark in on_small_frames(video, self.config.min_side_px, name):
             logging.getLogger(__name__).warning("%s", remark)
 
     def _parts(

@@ -15,14 +15,14 @@ def short_side_px(video: Path) -> int:
     return 0
 
 
-def on_small_frames(video: Path, trained_px: float) -> list[str]:
+def on_small_frames(video: Path, trained_px: float, name: str = "") -> list[str]:
     """Warn of a video with at most half the shorter side of the smallest training video."""
     # Legacy (0.5): models did not store their size.
     needed_px = trained_px or MOTION_HEIGHT
     if not 0 < (side_px := short_side_px(video)) <= needed_px / 2:
         return []
     return [
-        f"{video.as_posix()} is far smaller than the model expects: its shorter side has {side_px} "
-        f"px instead of {needed_px:g} or more, so its results may be wrong. Use the original "
-        "video, or train with videos of this size"
+        f"{name or video.as_posix()} is far smaller than the model expects: its shorter side has "
+        f"{side_px} px instead of {needed_px:g} or more, so its results may be wrong. Use the "
+        "original video, or train with videos of this size"
     ]

@@ -81,6 +81,12 @@ def test_an_unreadable_video_leaves_no_file(model, video, tmp_path, monkeypatch)
     assert not any(tmp_path.iterdir())
 
 
+def test_a_warning_names_no_temporary_file(model, caplog):
+    model.predict(FRAMES[:, :8], 30)
+
+    assert caplog.messages[0].startswith("<memory>")
+
+
 def test_paths_may_come_alone_or_in_any_collection(model, videos):
     path = str(videos / "0.avi")
 

@@ -60,6 +60,20 @@ class _ConstantColumns(NamedTuple):
     class_keys: set[str]
 
 
+class _LabelColumns(NamedTuple):
+    """What the columns that may have labels turn out to hold."""
+
+    flags: dict[str, Flags]  # by title, for the columns with labels
+    blank: list[str]  # titles
+    ignored: list[str]
+    constant_classes: set[str]  # the `class_key` of attributes, see `_is_attribute`
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether each column is one class, so that a behaviour without one was not labelled."""
+        return all(flags.keys() == {name} for name, flags in self.flags.items())
+
+
 class _FrameSteps(CategorySteps):
     def select(
         self,
@@ -90,18 +104,42 @@ def read_frame_labels(layout: FrameLayout, behaviours: Collection[str] = ()) -> 
     path = layout.sheet.path
     lines, cells = layout.sheet.columns(layout.header, [*layout.keys.values(), *layout.labels])
     table = frame_rows(layout, lines, cells)
-    flags, common, remarks, constant = _flags(layout, table, behaviours)
-    details = _ConstantColumns(layout, constant) if constant else None
+    columns = _read_columns(layout, table, behaviours)
+    flags, categories = _joined(layout, columns.flags)
+    if _has_only_ones(layout, table, columns):
+        flags |= {name: np.zeros(len(lines), np.int8) for name in columns.blank}
+    remarks = [*_on_columns(layout, columns, flags)]
+    details = None
+    if columns.constant_classes:
+        details = _ConstantColumns(layout, columns.constant_classes)
     if not flags:
         return Annotations([], remarks, details=details)
-    if "0" in flags:
-        remarks.append(f"{path}: each number is a class, including 0. Leave background cells empty")
+    common = _common_observation(layout, columns, flags, categories)
+    observations, on_rows = _read_observations(layout, table, flags, common)
+    project = simba_project.project_of(path)
+    return Annotations(
+        [observation for observation in observations if observation.intervals],
+        [*dict.fromkeys(remarks + on_rows)],
+        project=project and Path(relative(project)),
+        details=details,
+    )
+
+
+# Several sheets of frames could be of several recordings, animals or observers.
+TABLE = sheet_format(find_frame_layout, read_frame_labels)._replace(
+    recognise=lambda file: len(file.layouts(find_frame_layout)) == 1, steps=_FrameSteps()
+)
+
+
+def _read_observations(
+    layout: FrameLayout, table: FrameRows, flags: Flags, common: Observation
+) -> tuple[list[Observation], list[str]]:
+    """Return an observation for each video and subject, and warnings."""
+    path = layout.sheet.path
     positions, step = _positions(layout, table)
-    remarks += _on_conventions(layout, table, positions)
+    remarks = [*_on_conventions(layout, table, positions)]
     matrix = np.stack([*flags.values()], axis=1)
-    has_background = flags.keys() != common.behaviours
-    may_omit_background = not (layout.has_poses or layout.is_declared or has_background)
-    may_omit_background &= bool((matrix == 1).any(axis=1).all() and (matrix != UNKNOWN).all())
+    may_omit_background = _may_omit_background(layout, flags, matrix)
     is_own_file = layout.has_poses and len({video for video, _ in table.owners}) == 1
     observations = []
     for (name, subject), rows in table.owners.items():
@@ -132,20 +170,15 @@ def read_frame_labels(layout: FrameLayout, behaviours: Collection[str] = ()) -> 
             observations.append(one._replace(is_complete=True, num_frames=int(ends[-1])))
         else:
             observations.append(one._replace(is_complete=True, seconds=round(float(ends[-1]), 6)))
-    labelled = [observation for observation in observations if observation.intervals]
-    project = simba_project.project_of(path)
-    return Annotations(
-        labelled,
-        [*dict.fromkeys(remarks)],
-        project=project and Path(relative(project)),
-        details=details,
-    )
+    return observations, remarks
 
 
-# Several sheets of frames could be of several recordings, animals or observers.
-TABLE = sheet_format(find_frame_layout, read_frame_labels)._replace(
-    recognise=lambda file: len(file.layouts(find_frame_layout)) == 1, steps=_FrameSteps()
-)
+def _may_omit_background(layout: FrameLayout, flags: Flags, matrix: np.ndarray) -> bool:
+    """Return whether a table may list only the frames with a behaviour, since each row has one."""
+    has_background = flags.keys() != _foreground(flags)
+    if layout.has_poses or layout.is_declared or has_background:
+        return False
+    return bool((matrix == 1).any(axis=1).all() and (matrix != UNKNOWN).all())
 
 
 def _on_conventions(layout: FrameLayout, table: FrameRows, positions: DoubleArray) -> Iterator[str]:
@@ -219,52 +252,82 @@ def _check_single_rows(layout: FrameLayout, table: FrameRows, positions: DoubleA
             )
 
 
-def _flags(
+def _read_columns(
     layout: FrameLayout, table: FrameRows, behaviours: Collection[str]
-) -> tuple[Flags, Observation, list[str], set[str]]:
-    """Return the columns' flags, what the observations share, warnings, and constant classes."""
-    lines, cells, owners, _ = table
-    path, titles = layout.sheet.path, layout.header.cells
-    by_column: dict[str, Flags] = {}
-    ignored, blank, remarks, constant = [*layout.ignored], [], [], set[str]()
+) -> _LabelColumns:
+    columns = _LabelColumns(flags={}, blank=[], ignored=[*layout.ignored], constant_classes=set())
     for index in layout.labels:
-        name, column = titles[index], cells[index]
-        if name in by_column:
-            raise DatasetError(f"{path}: expected one column {name}, found several; rename them")
+        name, cells = layout.header.cells[index], table.cells[index]
+        if name in columns.flags:
+            raise DatasetError(
+                f"{layout.sheet.path}: expected one column {name}, found several; rename them"
+            )
         flags = _column_flags(layout, table, index)
-        # Next to poses, a value that never changes describes the animal or the recording.
-        is_constant = all(len({column[row] for row in rows}) == 1 for rows in owners.values())
-        is_constant &= any(1 in flags[key] for key in flags if key.casefold() not in _BACKGROUND)
-        is_constant &= not any(class_key(key) in behaviours for key in flags)
-        if not any(column) and name in flags:
-            blank.append(name)
-        elif is_constant and layout.has_poses and not layout.is_declared:
-            constant.update(map(class_key, flags))
+        if name in flags and not any(cells):
+            columns.blank.append(name)
+        elif _is_plain_pose_table(layout) and _is_attribute(table, index, flags, behaviours):
+            columns.constant_classes.update(map(class_key, flags))
         elif flags:
-            by_column[name] = flags
+            columns.flags[name] = flags
         elif not layout.has_poses:
-            ignored.append(name)
-    merged, categories = _joined(layout, by_column)
-    # A behaviour without a column was not labelled, unless some column could have named it.
-    is_closed = all(flags.keys() == {name} for name, flags in by_column.items())
-    has_zeros = any(flag_of(cell) == 0 for index in layout.labels for cell in {*cells[index]})
-    if merged and is_closed and not has_zeros:  # Only the ones were entered.
-        merged |= {name: np.zeros(len(lines), np.int8) for name in blank}
-    if ignored := ignored + [name for name in blank if name not in merged]:
-        remarks.append(f"{path}: columns ignored as labels: {listed(ignored, MAX_LISTED_COLUMNS)}")
-    if by_column and layout.has_poses and not layout.is_declared:
-        remarks.append(f"{path}: columns read as behaviours: {listed([*by_column])}")
-    classes = frozenset(name for name in merged if name.casefold() not in _BACKGROUND)
-    common = Observation(
-        recording_name(path),
-        scheme=CodingScheme(classes, is_closed=is_closed, unused=classes & {*blank}),
+            columns.ignored.append(name)
+    return columns
+
+
+def _is_plain_pose_table(layout: FrameLayout) -> bool:
+    """Return whether a table has poses, and no program says which columns are behaviours."""
+    return layout.has_poses and not layout.is_declared
+
+
+def _is_attribute(table: FrameRows, index: int, flags: Flags, behaviours: Collection[str]) -> bool:
+    """Return whether a column describes the animal or the recording: it is set, and constant."""
+    if any(class_key(label) in behaviours for label in flags):
+        return False
+    for rows in table.owners.values():
+        if len({table.cells[index][row] for row in rows}) > 1:
+            return False
+    return any(1 in flags[label] for label in _foreground(flags))
+
+
+def _foreground(flags: Flags) -> frozenset[str]:
+    return frozenset(label for label in flags if label.casefold() not in _BACKGROUND)
+
+
+def _has_only_ones(layout: FrameLayout, table: FrameRows, columns: _LabelColumns) -> bool:
+    """Return whether zeros were not entered, so that a blank column's behaviour never occurred."""
+    if not columns.flags or not columns.is_closed:
+        return False
+    return not any(flag_of(cell) == 0 for index in layout.labels for cell in {*table.cells[index]})
+
+
+def _on_columns(layout: FrameLayout, columns: _LabelColumns, flags: Flags) -> Iterator[str]:
+    path = layout.sheet.path
+    if ignored := columns.ignored + [name for name in columns.blank if name not in flags]:
+        yield f"{path}: columns ignored as labels: {listed(ignored, MAX_LISTED_COLUMNS)}"
+    if columns.flags and _is_plain_pose_table(layout):
+        yield f"{path}: columns read as behaviours: {listed([*columns.flags])}"
+    if "0" in flags:
+        yield f"{path}: each number is a class, including 0. Leave background cells empty"
+
+
+def _common_observation(
+    layout: FrameLayout, columns: _LabelColumns, flags: Flags, categories: Categories
+) -> Observation:
+    """Return what the observations of a table's videos and subjects share."""
+    classes = _foreground(flags)
+    has_background_column = columns.is_closed and flags.keys() != classes
+    has_categories = "time" in layout.keys and not columns.is_closed
+    return Observation(
+        recording_name(layout.sheet.path),
+        scheme=CodingScheme(
+            classes, is_closed=columns.is_closed, unused=classes & {*columns.blank}
+        ),
         origin=Origin.POSE_TABLE if layout.has_poses else Origin.FRAME_TABLE,
         counts_frames="time" not in layout.keys,
-        is_predicted=any(text.startswith("Probability_") for text in titles),
-        is_guessed=not (layout.is_declared or (is_closed and merged.keys() != classes)),
-        details=categories if "time" in layout.keys and not is_closed else None,
+        is_predicted=any(text.startswith("Probability_") for text in layout.header.cells),
+        is_guessed=not (layout.is_declared or has_background_column),
+        details=categories if has_categories else None,
     )
-    return merged, common, remarks, constant
 
 
 def _joined(layout: FrameLayout, by_column: Mapping[str, Flags]) -> tuple[Flags, Categories]:
@@ -288,7 +351,7 @@ def _column_flags(layout: FrameLayout, table: FrameRows, index: int) -> Flags:
     has_names = bool(others) and not any(map(NUMBER.fullmatch, flags)) and not layout.has_poses
     if (names_classes(name) or has_names) and not layout.is_declared:
         return _class_flags(cells) if len(flags) <= MAX_CLASSES else {}
-    if others and layout.has_poses and not layout.is_declared:
+    if others and _is_plain_pose_table(layout):
         return {}
     if others:
         raise DatasetError(

@@ -70,6 +70,28 @@ class FrameRows(NamedTuple):
     positions: DoubleArray  # the frame number or the time of each row
 
 
+class _Columns(NamedTuple):
+    """The first rows of a table, by column index."""
+
+    titles: list[str]  # in lower case
+    cells: Mapping[int, Sequence[str]]
+    keys: dict[str, int]  # see `FrameLayout`
+    points: Sequence[str]  # the keypoints' titles without the axis, such as `nose_`
+
+    @property
+    def has_poses(self) -> bool:
+        return bool(self.points) or {*SIDES} <= {*self.titles}
+
+    def data(self) -> list[int]:
+        """Return the columns that are neither an index nor a key."""
+        named = [index for index, text in enumerate(self.titles) if text not in INDEX_TITLES]
+        return [index for index in named if index not in self.keys.values()]
+
+    def candidates(self) -> list[int]:
+        """Return the data columns other than notes."""
+        return [index for index in self.data() if not _NOTES.match(self.titles[index])]
+
+
 def frame_rows(layout: FrameLayout, lines: list[int], cells: dict[int, list[str]]) -> FrameRows:
     keys, blank = layout.keys, [""] * len(lines)
     videos, subjects = (cells[keys[key]] if key in keys else blank for key in ("video", "subject"))
@@ -182,47 +204,106 @@ def _keys(header: Sequence[str]) -> dict[str, int]:
 
 
 def _layout(sheet: Sheet, header: Row, cells: Mapping[int, Sequence[str]]) -> FrameLayout:
-    keys, titles = _keys(header.cells), [text.casefold() for text in header.cells]
+    titles = [text.casefold() for text in header.cells]
     points = [titles[x][:-1] for x in point_columns(titles)]
-    has_poses = bool(points) or {*SIDES} <= {*titles}
+    columns = _Columns(titles, cells, _keys(header.cells), points)
     if targets := simba_project.configured(sheet.path, r"target_name_\d+"):
         labels = [index for index, text in enumerate(header.cells) if text in targets]
-        return FrameLayout(sheet, header, keys, labels, (), has_poses, is_declared=True)
-    # Solomon Coder has times, and a column of names for each category.
-    any_text = "time" in keys and not has_poses
-    if any_text and "subject" in keys and titles[keys["subject"]] not in SYNONYMS["subject"]:
-        # A category may be called Dog.
-        is_plain = any(map(names_classes, titles)) or any(
-            flag_of(cells[n][0]) in (0, 1) for n in cells if n not in keys.values()
+        return FrameLayout(
+            sheet, header, columns.keys, labels, has_poses=columns.has_poses, is_declared=True
         )
-        if not (is_plain and all(cells[keys["subject"]])):
-            del keys["subject"]
-    named = [n for n, text in enumerate(titles) if text not in INDEX_TITLES]
-    data_columns = [n for n in named if n not in keys.values()]
-    is_deepethogram = titles[:2] == ["", "background"] and not has_poses  # only has behaviours
+    if _is_simba(columns):
+        return FrameLayout(sheet, header, columns.keys, _simba_labels(columns), has_poses=True)
+    if columns.has_poses:
+        return FrameLayout(sheet, header, columns.keys, _pose_labels(columns), has_poses=True)
+    if _is_subject_a_solomon_category(columns):
+        del columns.keys["subject"]
+    labels = [index for index in columns.candidates() if _may_have_labels(columns, index)]
+    ignored = [header.cells[index] for index in columns.data() if index not in labels]
+    return FrameLayout(sheet, header, columns.keys, labels, ignored)
 
-    def may_have_labels(index: int) -> bool:
-        text, values = titles[index], {*cells[index]}
-        if names_classes(text):
-            return not any(re.fullmatch(r"-?\d*[.,]\d*[1-9]\d*", value) for value in values)
-        is_technical = _is_technical(text, points) or (has_poses and text in SIDES)
-        if (is_technical and not is_deepethogram) or title(text).role in ("time", "split"):
-            return False
-        num_flags = sum(flag_of(cell) is not None for cell in cells[index])
-        if has_poses:
-            return num_flags == len(cells[index])
-        has_numbers = any(NUMBER.fullmatch(value) or ":" in value for value in values)
-        return num_flags > 0.9 * len(cells[index]) or (any_text and not has_numbers)
 
-    data = [n for n in data_columns if not _NOTES.match(titles[n])]
-    labels = [*filter(may_have_labels, data)]
-    has_index = keys.get("frame") == 0 and titles[0] != "frame"
-    if has_index and any(f"{point}p" in titles for point in points):
-        # SimBA appends behaviours after its features, some of which are 0 or 1 too.
-        predicted = [n for n in labels if f"probability_{titles[n]}" in titles]
-        labels = predicted or [*takewhile(labels.__contains__, data[::-1])][::-1]
-    ignored = [header.cells[n] for n in data_columns if n not in labels and not has_poses]
-    return FrameLayout(sheet, header, keys, labels, ignored, has_poses)
+def _is_simba(columns: _Columns) -> bool:
+    """Recognise SimBA's table: pandas' index, then `x`, `y` and `p` for each keypoint."""
+    has_index = columns.keys.get("frame") == 0 and columns.titles[0] != "frame"
+    return has_index and any(f"{point}p" in columns.titles for point in columns.points)
+
+
+def _simba_labels(columns: _Columns) -> list[int]:
+    """Return the behaviours that SimBA appends to its features, some of which are 0 or 1 too.
+
+    A predicted behaviour has a column of probabilities. Annotated ones are the last columns.
+    """
+    labels, titles = _pose_labels(columns), columns.titles
+    if predicted := [index for index in labels if f"probability_{titles[index]}" in titles]:
+        return predicted
+    return sorted(takewhile(lambda index: index in labels, reversed(columns.candidates())))
+
+
+def _pose_labels(columns: _Columns) -> list[int]:
+    return [index for index in columns.candidates() if _may_label_poses(columns, index)]
+
+
+def _may_label_poses(columns: _Columns, index: int) -> bool:
+    """Accept a column of classes, or one of only flags that does not describe the tracking."""
+    text, cells = columns.titles[index], columns.cells[index]
+    if names_classes(text):
+        return not _has_fractions(cells)
+    if text in SIDES or _is_technical(text, columns.points) or _is_time_or_split(text):
+        return False
+    return _count_flags(cells) == len(cells)
+
+
+def _may_have_labels(columns: _Columns, index: int) -> bool:
+    """Accept a column of classes, or one of mostly flags, in a table without poses."""
+    text, cells = columns.titles[index], columns.cells[index]
+    if names_classes(text):
+        return not _has_fractions(cells)
+    if _is_time_or_split(text):
+        return False
+    if _is_technical(text, ()) and not _is_deepethogram(columns):
+        return False
+    return _count_flags(cells) > 0.9 * len(cells) or _is_solomon_category(columns, index)
+
+
+def _is_deepethogram(columns: _Columns) -> bool:
+    """Recognise DeepEthogram's table: an index, `background`, and then only behaviours."""
+    return columns.titles[:2] == ["", "background"]
+
+
+def _is_solomon_category(columns: _Columns, index: int) -> bool:
+    """Recognise a column of Solomon Coder, which writes times, and names for each category."""
+    if "time" not in columns.keys:
+        return False
+    return not any(NUMBER.fullmatch(cell) or ":" in cell for cell in columns.cells[index])
+
+
+def _is_subject_a_solomon_category(columns: _Columns) -> bool:
+    """Return whether a column such as `Dog` has that animal's behaviours, and not its name."""
+    titles, cells, keys, _ = columns
+    if not {"time", "subject"} <= keys.keys():
+        return False
+    if titles[keys["subject"]] in SYNONYMS["subject"]:
+        return False
+    if "" in cells[keys["subject"]]:
+        return True
+    # Solomon Coder writes neither a column such as `label`, nor flags.
+    if any(map(names_classes, titles)):
+        return False
+    first_row = [column[0] for index, column in cells.items() if index not in keys.values()]
+    return not any(flag_of(cell) in (0, 1) for cell in first_row)
+
+
+def _count_flags(cells: Sequence[str]) -> int:
+    return sum(flag_of(cell) is not None for cell in cells)
+
+
+def _has_fractions(cells: Sequence[str]) -> bool:
+    return any(re.fullmatch(r"-?\d*[.,]\d*[1-9]\d*", cell) for cell in {*cells})
+
+
+def _is_time_or_split(column: str) -> bool:
+    return title(column).role in ("time", "split")
 
 
 def _is_technical(column: str, points: Collection[str]) -> bool:

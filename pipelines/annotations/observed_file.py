@@ -34,7 +34,7 @@ _BY_MODEL = re.compile(r'\Avideo\W+start\W+end\W+label\W+probability|[">]\d+ % s
 Miss = tuple[float, float, str, float, str]
 
 
-class _Recording(msgspec.Struct, omit_defaults=True):
+class SidecarRecording(msgspec.Struct, omit_defaults=True):
     subjects: tuple[str, ...]
     seconds: float
     events: Sequence[Event] = ()
@@ -52,7 +52,7 @@ class _Recording(msgspec.Struct, omit_defaults=True):
 class Sidecar(msgspec.Struct, omit_defaults=True):
     states: list[str]
     points: list[str]
-    recordings: dict[str, _Recording]
+    recordings: dict[str, SidecarRecording]
     # Checksum of a FERAL export. The events stored here replace that file's only while it matches.
     sha256: str = ""
     skipped: dict[str, str] = {}  # recording -> why it could not be searched
@@ -102,7 +102,7 @@ def describe_observed(
         sorted(scheme.behaviours - scheme.points),
         sorted(scheme.points),
         {
-            one.video: _Recording(
+            one.video: SidecarRecording(
                 one.subjects,
                 one.seconds,
                 one.events if feral_digest else (),

@@ -11,7 +11,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from pipelines.annotations.observation import Variables
-from pipelines.annotations.observed_file import Sidecar, observed_path
+from pipelines.annotations.observed_file import Sidecar, SidecarRecording, observed_path
 from pipelines.annotations.review_table import CLASSES, STATUS, review_path
 from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.time_cells import decimal_mark
@@ -153,62 +153,114 @@ def _merge_recording(
 ) -> str:
     """Update one recording of `review`, with the corrections of `old`; return a message."""
     before, now = old.review.recordings[old.name], search.recordings[name]
-    old_rows, detections = old.review.rows[old.name], list_events(search.rows[name])
-    has_grown = now.seconds > before.seconds + TOLERANCE_SECONDS
-    has_shrunk = now.seconds < before.seconds - TOLERANCE_SECONDS
-    is_other_file = before.digest and now.digest and before.digest != now.digest
-    if has_shrunk or (is_other_file and not has_grown):
+    if _is_other_recording(before, now):
         return _restart_recording(search, review, name, old, "the recording has changed")
-    if old.review.identity != search.identity:
-        old.review.freeze_classes(old.name)
-    corrections = old.review.read_corrections(old.name)
+    corrections, message = _read_corrections(search, review, name, old)
     earlier_models = _list_earlier_models(search, old)
-    message = f"the corrections of {old.review.path} are kept; the rest is now from {search.path}"
-    if before.proposed is None and old.review is review and review.identity == search.identity:
-        # Legacy (0.9): it is unknown which of the two tables was edited, so the review counts.
-        proposed = {event for event in detections if event.start <= before.seconds}
-        corrections = corrections._replace(proposed=proposed)
-        message = f"where {search.path} differs, {review.path} is kept. Make your edits there"
     message += _describe_lacking_classes(search, old.review)
-    if has_grown:
+    if _has_grown(before, now):
         message += ". The recording is longer now: check that they still fit its beginning"
 
-    new_subjects = {*now.subjects} - {*before.subjects}
-    former_subjects = {*before.subjects} - {*now.subjects}
-    if new_subjects and former_subjects:
-        used = {event.subject for event in corrections.events}
-        # An animal whose detections were all deleted may still have a row with its variables.
-        used |= {row.event.subject for row in old_rows} - {""}
-        if used & former_subjects or not used & new_subjects:
-            return _restart_recording(search, review, name, old, "the animals' names have changed")
-        new_subjects -= used  # They were renamed in both tables.
-
+    old_rows, new_rows = old.review.rows[old.name], search.rows[name]
+    new_subjects = _find_new_subjects(before, now, corrections, old_rows)
+    if new_subjects is None:
+        return _restart_recording(search, review, name, old, "the animals' names have changed")
+    detections = list_events(new_rows)
     corrections = corrections.follow_renaming(
         "subject", {*before.subjects}, {*now.subjects}, detections
     )
-    excluded = old.review.list_excluded(old.name, {*now.subjects} & {*before.subjects})
-    detections = [event for event in detections if event.subject not in excluded]
-    message += "".join(f". {subject} stays excluded" for subject in excluded)
-    kept_events, pieces = corrections.confirmed, corrections.find_undecided(detections)
-    rows = [row for row in old_rows if row.event in kept_events or row.event.label == NOTHING]
+    for subject in old.review.list_excluded(old.name, {*now.subjects} & {*before.subjects}):
+        detections = [event for event in detections if event.subject != subject]
+        message += f". {subject} stays excluded"
+
+    decided, pieces = _list_decided(old_rows, corrections), corrections.find_undecided(detections)
     if corrections.review.marks and new_subjects:  # A mark covers all animals.
-        rows = _withdraw_marks(rows)
+        decided = _withdraw_marks(decided)
         pieces |= {event: [event] for event in detections if event.subject in new_subjects}
         new_names = listed(sorted(new_subjects))
         message += f". Nobody has looked for {new_names} there, so mark that time again"
-    undecided = _list_undecided(search.rows[name], old_rows, pieces)
-    spelling = {"video": old_rows[0].cells["video"] if old.review is review and old_rows else name}
-    rows = [Row(event, {**cells, **spelling}) for event, cells in rows + undecided]
-    rows.sort(key=lambda row: row.event)
-    review.rows[name] = _keep_variables(rows, old_rows, search.rows[name])
-    if columns := _list_replaced_variables(old_rows, search.rows[name]):
+    undecided = _list_undecided(new_rows, old_rows, pieces)
+    rows = _sort_rows(decided + undecided, _video_cell(review, name, old))
+    review.rows[name] = _keep_variables(rows, old_rows, new_rows)
+    if columns := _list_replaced_variables(old_rows, new_rows):
         message += f". The two differ in {listed(columns)}, and the values of {search.path} count"
+
     _record_search(search, review, name, _list_proposed(corrections, undecided))
     review.recordings[name].is_blind = before.is_blind
     review.recordings[name].earlier_models = earlier_models
     if old.review is not review:
         _record_earlier(review, old.review)
     return message
+
+
+def _has_grown(before: SidecarRecording, now: SidecarRecording) -> bool:
+    return now.seconds > before.seconds + TOLERANCE_SECONDS
+
+
+def _is_other_recording(before: SidecarRecording, now: SidecarRecording) -> bool:
+    """Return whether a file was shortened or replaced. A longer one may have been continued."""
+    if _has_grown(before, now):
+        return False
+    if now.seconds < before.seconds - TOLERANCE_SECONDS:
+        return True
+    return bool(before.digest and now.digest) and before.digest != now.digest
+
+
+def _read_corrections(
+    search: SearchTable, review: SearchTable, name: str, old: ReviewedRecording
+) -> tuple[Corrections, str]:
+    """Return the corrections of `old`, and a message on which table takes precedence."""
+    before = old.review.recordings[old.name]
+    is_same_model = old.review.identity == search.identity
+    if not is_same_model:
+        old.review.freeze_classes(old.name)
+    corrections = old.review.read_corrections(old.name)
+    if before.proposed is None and old.review is review and is_same_model:
+        # Legacy (0.9): it is unknown which of the two tables was edited, so the review counts.
+        detections = list_events(search.rows[name])
+        proposed = {event for event in detections if event.start <= before.seconds}
+        message = f"where {search.path} differs, {review.path} is kept. Make your edits there"
+        return corrections._replace(proposed=proposed), message
+    message = f"the corrections of {old.review.path} are kept; the rest is now from {search.path}"
+    return corrections, message
+
+
+def _find_new_subjects(
+    before: SidecarRecording,
+    now: SidecarRecording,
+    corrections: Corrections,
+    old_rows: Sequence[Row],
+) -> set[str] | None:
+    """Return the animals that the review lacks; None if only the search has renamed some."""
+    new_subjects = {*now.subjects} - {*before.subjects}
+    former_subjects = {*before.subjects} - {*now.subjects}
+    if not new_subjects or not former_subjects:
+        return new_subjects
+    in_review = {event.subject for event in corrections.events}
+    # An animal whose detections were all deleted may still have a row with its variables.
+    in_review |= {row.event.subject for row in old_rows} - {""}
+    if in_review & former_subjects or in_review.isdisjoint(new_subjects):
+        return None
+    return new_subjects - in_review  # The others were renamed in both tables.
+
+
+def _list_decided(rows: Sequence[Row], corrections: Corrections) -> list[Row]:
+    """Return the rows of confirmed events, and those without an event, such as marks."""
+    confirmed = corrections.confirmed
+    return [row for row in rows if row.event in confirmed or row.event.label == NOTHING]
+
+
+def _video_cell(review: SearchTable, name: str, old: ReviewedRecording) -> str:
+    """Return a recording's path as the review spells it."""
+    if old.review is review and review.rows[name]:
+        return review.rows[name][0].cells["video"]
+    return name
+
+
+def _sort_rows(rows: Sequence[Row], video_cell: str) -> list[Row]:
+    """Sort the rows of several tables by time, and give them one spelling of the recording."""
+    respelled = [Row(event, {**cells, "video": video_cell}) for event, cells in rows]
+    return sorted(respelled, key=lambda row: row.event)
 
 
 def _list_earlier_models(search: SearchTable, old: ReviewedRecording) -> tuple[str, ...]:

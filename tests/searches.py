@@ -6,8 +6,8 @@ import pytest
 
 from pipelines.annotations.search_record import SearchRecord
 from pipelines.cli.main import build_parser, main
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from tests.unit.labelling.conftest import write_clip
 

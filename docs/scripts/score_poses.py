@@ -26,8 +26,10 @@ from pipelines.evaluation.intervals import estimate_icc
 from pipelines.events import fit_detector, smoothing
 from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
 from pipelines.events.detector import EventDetector
-from pipelines.events.learn_events import MAX_FOLDS, Tested, classes_of, read_tested
+from pipelines.events.learn_events import MAX_FOLDS
 from pipelines.events.noise_augmentation import with_noisy_copies
+from pipelines.events.tested_recordings import Tested, classes_of
+from pipelines.events.tested_store import read_tested
 from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
 from pipelines.events.viterbi import NOTHING, runs
 from pipelines.features.extract_steps import crops_of

@@ -22,8 +22,8 @@ from pipelines.api.arguments import (
 )
 from pipelines.api.budgets import budget_beside, check_budget_files, warn_of_assumed_units
 from pipelines.api.event_frames import events_frame, make_variable_file
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import ENDINGS, check_free, event_files, event_paths, origins_of
 from pipelines.events.find_events import (
     PART_SECONDS,

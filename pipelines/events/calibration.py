@@ -6,7 +6,7 @@ import numpy as np
 from sklearn.linear_model import LogisticRegression
 
 from pipelines.annotations import intervals
-from pipelines.events import detector
+from pipelines.events import decoding, detector
 from pipelines.events.training_recordings import AnnotatedRecording, with_annotated_intervals
 from pipelines.observations import metrics
 
@@ -15,8 +15,8 @@ NUM_PRIOR_EVENTS = 5
 
 
 def observed_detections(
-    events: Sequence[detector.DetectedEvent], unobserved: intervals.Unobserved
-) -> list[detector.DetectedEvent]:
+    events: Sequence[decoding.DetectedEvent], unobserved: intervals.Unobserved
+) -> list[decoding.DetectedEvent]:
     """Clip each detection to the time that was labelled for its class."""
     always = [intervals.ALWAYS]
     observed = {label: intervals.without(always, spans) for label, spans in unobserved.items()}
@@ -28,7 +28,7 @@ def observed_detections(
 
 
 def fit_calibration(
-    recordings: Sequence[AnnotatedRecording], detected: Sequence[Sequence[detector.DetectedEvent]]
+    recordings: Sequence[AnnotatedRecording], detected: Sequence[Sequence[decoding.DetectedEvent]]
 ) -> detector.PlattScaling:
     """Calibrate event scores by logistic regression on out-of-fold detections (Platt scaling).
 

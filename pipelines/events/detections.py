@@ -15,7 +15,7 @@ from pipelines.annotations.observation import CodingScheme, Observation
 from pipelines.annotations.search_record import SearchRecord, digest_events
 from pipelines.annotations.skipped import NONE_SKIPPED, Skipped, animal_in, skipped_notes
 from pipelines.annotations.timed_events import POINT_SECONDS, Event
-from pipelines.events.detector import DetectedEvent
+from pipelines.events.decoding import DetectedEvent
 from pipelines.io.errors import DatasetError, listed
 from pipelines.observations.budget_table import StudyBudget
 from pipelines.observations.caveats import describe_training_recordings

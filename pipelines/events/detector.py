@@ -1,4 +1,4 @@
-"""The event detector: per-step scoring, temporal decoding and event classification.
+"""A trained event detector, and its arrays in a model file. `streaming` applies it to recordings.
 
 Detection: a kernel regression on each feature set, a temporal network if there was enough training
 data, and the video network if it was asked for, score every time step. The weighted sum is decoded
@@ -9,98 +9,46 @@ for that. With matched decoding, an event keeps its decoded class.
 Shapes: T steps, K classes, V scorers, E events.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple, Self
 
 import msgspec
 import numpy as np
-from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.motion_similarity import SimilarityClassifier
+from pipelines.events.decoding import DetectedEvent, Smoothing
 from pipelines.events.feature_sets import FEATURE_SETS, KEYPOINTS, LOOKS, MOTION, FeatureSet
 from pipelines.events.kernel_ridge import KernelRidge
+from pipelines.events.streaming import StreamingDetector, VolumeReader
 from pipelines.events.temporal_scorer import TemporalScorer, mean_scores
 from pipelines.events.video_scorer import VideoInputs, VideoScorer, with_probabilities
-from pipelines.events.viterbi import NOTHING, OnlineViterbi, Run, runs
+from pipelines.events.viterbi import Run
 from pipelines.features.frame_rates import RateRange
 from pipelines.features.motion_windows import CONTEXT
 from pipelines.features.step_features import StepFeatures, absent_steps
 from pipelines.features.step_settings import StepSettings
 from pipelines.features.step_source import StepSource
 from pipelines.features.step_store import StoredSteps
-from pipelines.features.track_use import TrainingTracks
-from pipelines.io.arrays import Arrays, DoubleArray, FloatArray, IntArray, below
+from pipelines.features.track_review import TrainingTracks
+from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
 
-# A function from (start, end) in seconds to that interval's flow histograms, see `event_volumes`.
-VolumeReader = Callable[[float, float], FloatArray | None]
+# isort: split
+# Legacy (0.11): these were defined here.
+from pipelines.events.decoding import (  # noqa: F401
+    CLASS_AGNOSTIC_WEIGHT,
+    POINT_CONTEXT_STEPS,
+    peaks,
+    with_class_agnostic,
+)
+from pipelines.events.streaming import MIN_MOTION_WEIGHT, RESCORE_WEIGHT, weighted  # noqa: F401
 
-# Weight of the score summed over classes, which lets an event of uncertain class be detected.
-CLASS_AGNOSTIC_WEIGHT = 0.5
 # In classifying an event, weight of the event-level regression relative to the mean step score.
 EVENT_WEIGHT = 2.0
-# A point event is classified from this many steps on either side.
-POINT_CONTEXT_STEPS = 2
-# Weight of the motion-crop classifier in an event's class probabilities. It is scaled down if the
-# motion feature set has a classification weight below `MIN_MOTION_WEIGHT`.
-RESCORE_WEIGHT, MIN_MOTION_WEIGHT = 0.5, 0.5
 LONGEST_STEPS = 1500
 # Prefix of the appearance encoder's weights in a model file.
 ENCODER = "encoder."
-
-
-class DetectedEvent(NamedTuple):
-    """A detected event, with times in seconds."""
-
-    start: float
-    end: float
-    label: str
-    probability: float  # calibrated probability that the detection is correct
-    subject: str = ""  # the tracked animal, if any
-
-    @property
-    def event(self) -> Event:
-        return Event(self.start, self.end, self.label, self.subject)
-
-
-class Smoothing(NamedTuple):
-    """Parameters for decoding step scores into events: Viterbi for states, `peaks` for points."""
-
-    threshold: float
-    cost: float
-    gap: int = 0  # minimum distance between point events, in steps; 0 for states
-    # With `matched_decoding`, these replace `threshold` and `cost`, for each class of the tier.
-    class_thresholds: tuple[float, ...] = ()
-    bout_costs: tuple[float, ...] = ()
-
-    @property
-    def is_matched(self) -> bool:
-        return bool(self.class_thresholds)
-
-    def by_class(self, thresholds: DoubleArray, costs: DoubleArray) -> Self:
-        return self._replace(
-            class_thresholds=tuple(thresholds.tolist()), bout_costs=tuple(costs.tolist())
-        )
-
-    def with_sensitivity(self, factor: float) -> Self:
-        # A matched threshold of 0.85, divided by 0.8, would exceed every probability. Dividing its
-        # odds by the factor's square keeps it below 1, and has about the same effect near 0.5.
-        thresholds = tuple(
-            threshold / (threshold + (1 - threshold) * factor * factor)
-            for threshold in self.class_thresholds
-        )
-        return self._replace(threshold=self.threshold / factor, class_thresholds=thresholds)
-
-    def evidence(self, scores: FloatArray) -> FloatArray:
-        """Return the values (T, K) that the thresholds apply to, from a tier's scores."""
-        return scores if self.is_matched else with_class_agnostic(scores)
-
-    def decoder(self, num_classes: int) -> OnlineViterbi:
-        if self.is_matched:
-            return OnlineViterbi(self.class_thresholds, (0.0, *self.bout_costs), num_classes)
-        return OnlineViterbi(self.threshold, self.cost, num_classes)
 
 
 class PlattScaling(NamedTuple):
@@ -361,201 +309,3 @@ class EventDetector:
 
 def _prefix(feature_set: FeatureSet) -> str:
     return "" if feature_set is MOTION else f"{feature_set.name}."
-
-
-class StreamingDetector:
-    """Streaming detection in a long recording whose features arrive in blocks.
-
-    Only the features of unfinished events are held in memory.
-
-    Attributes:
-        step_scores: The ensemble's scores (T, K) of each block so far.
-    """
-
-    def __init__(self, detector: EventDetector, volume_of: VolumeReader | None = None) -> None:
-        self._detector, self._volume_of = detector, volume_of
-        self._tiers = [
-            _PointTier(indices, smoothing)
-            if smoothing.gap
-            else _Tier(indices, smoothing, detector.longest_steps)
-            for indices, smoothing in zip(detector.tiers, detector.smoothings, strict=True)
-        ]
-        self.step_scores: list[FloatArray] = []
-        # Index in the recording of the first buffered step.
-        self._first = 0
-        self._features: StepFeatures | None = None
-        self._scores = np.zeros((len(detector.ensemble), 0, len(detector.classes)), np.float32)
-
-    def add(self, block: StepFeatures, is_last: bool) -> list[DetectedEvent]:
-        """Consume the features (T,) of the next steps; return the events that have ended."""
-        features = block if self._features is None else np.concatenate([self._features, block])
-        new_scores = self._score_new_steps(features, is_last)
-        self.step_scores.append(new_scores)
-        events: list[DetectedEvent] = []
-        for tier in self._tiers:
-            # Tiers count steps from the recording's start, and the buffers from `_first`.
-            ended_runs = [
-                Run(run.first - self._first, run.end - self._first, run.label)
-                for run in tier.add(new_scores, is_last)
-            ]
-            events += tier.joined(self._classified(features, tier, ended_runs), is_last)
-        self._keep_unfinished(features)
-        return events
-
-    def _score_new_steps(self, features: StepFeatures, is_last: bool) -> FloatArray:
-        """Buffer each scorer's scores of the unscored steps; return their weighted sum (T, K)."""
-        num_scored = self._scores.shape[1]
-        # The last steps can't be scored until the features that follow them arrive.
-        num_scorable = len(features) if is_last else len(features) - self._detector.context
-        if num_scorable > num_scored:
-            by_scorer = self._detector.scores_by_set(features, np.arange(num_scored, num_scorable))
-            self._scores = np.concatenate([self._scores, by_scorer], axis=1)
-        weights = [scorer.detection_weight for scorer in self._detector.ensemble]
-        return weighted(self._scores[:, num_scored:], weights)
-
-    def _keep_unfinished(self, features: StepFeatures) -> None:
-        """Drop the steps that belong to no unfinished event, and are no context of the next."""
-        first_unfinished = min(tier.first for tier in self._tiers) - self._first
-        first_context = self._scores.shape[1] - self._detector.context
-        num_dropped = max(0, min(first_unfinished, first_context))
-        self._first += num_dropped
-        self._features, self._scores = features[num_dropped:], self._scores[:, num_dropped:]
-
-    def _classified(
-        self, features: StepFeatures, tier: "_Tier | _PointTier", events: Sequence[Run]
-    ) -> Iterator[DetectedEvent]:
-        if not events:
-            return
-        detector, scorers, indices = self._detector, self._detector.ensemble, tier.indices
-        by_set = [
-            scorer.event_scores(features, scores, events)[:, indices]
-            for scorer, scores in zip(scorers, self._scores, strict=True)
-        ]
-        of_events = weighted(by_set, [scorer.classification_weight for scorer in scorers])
-        # Down-weight the motion-crop classifier if motion features separate the classes poorly.
-        rescore_weight = RESCORE_WEIGHT * min(
-            1.0, scorers[0].classification_weight / MIN_MOTION_WEIGHT
-        )
-        rescorer = detector.rescorer if len(indices) > 1 and rescore_weight else None
-        for event, scores in zip(events, of_events, strict=True):
-            start, end = (
-                round((self._first + step) * detector.step_settings.step_seconds, 3)
-                for step in (event.first, event.end)
-            )
-            best = event.label if tier.smoothing.is_matched else int(scores.argmax())
-            score = float(scores[best])
-            volume = self._volume_of(start, end) if self._volume_of and rescorer else None
-            if rescorer and volume is not None:
-                both = np.stack([scores, rescorer.score(volume).probabilities[indices]]).clip(1e-6)
-                shares = weighted(
-                    both / both.sum(axis=1, keepdims=True), [1 - rescore_weight, rescore_weight]
-                )
-                best, score = int(shares.argmax()), score * float(shares.max())
-            label = detector.classes[indices[best]]
-            yield DetectedEvent(start, end, label, detector.calibration(score))
-
-
-def weighted(scores: FloatArray | Sequence[FloatArray], shares: Sequence[float]) -> FloatArray:
-    return np.tensordot(np.asarray(shares, np.float32), np.asarray(scores), 1)
-
-
-class _Tier:
-    """Streaming decoder for a group of mutually exclusive states."""
-
-    def __init__(self, indices: Sequence[int], smoothing: Smoothing, longest_steps: int) -> None:
-        self.indices, self.smoothing, self._longest_steps = indices, smoothing, longest_steps
-        self.first = 0  # first step that may belong to an unfinished event
-        self._path = smoothing.decoder(len(indices))
-        self._waiting = np.zeros(0, np.int8)
-        self._last: DetectedEvent | None = None
-
-    def add(self, scores: FloatArray, is_last: bool) -> list[Run]:
-        """Consume the scores of the next steps; return the events that have ended."""
-        parts = [self._waiting, self._path.add(self.smoothing.evidence(scores[:, self.indices]))]
-        if is_last:
-            parts.append(self._path.finish())
-        path = np.concatenate(parts)
-        # Hold back the last run of equal labels: it may continue in the next block.
-        changes = np.flatnonzero(np.diff(path)) + 1
-        settled = int(changes[-1]) if len(changes) else 0
-        is_long = 0 < self._longest_steps <= len(path) - settled
-        if is_last or is_long or (path[settled:] == NOTHING).all():
-            settled = len(path)
-        events = [
-            Run(self.first + run.first, self.first + run.end, run.label)
-            for run in runs(path[:settled])
-        ]
-        self.first, self._waiting = self.first + settled, path[settled:]
-        return events
-
-    def joined(self, events: Iterable[DetectedEvent], is_last: bool) -> Iterator[DetectedEvent]:
-        """Merge adjacent events of the same class."""
-        for event in events:
-            last = self._last
-            if last and last.label == event.label and last.end == event.start:
-                lengths = last.end - last.start, event.end - event.start
-                mean = np.average([last.probability, event.probability], weights=lengths)
-                event = DetectedEvent(last.start, event.end, event.label, float(mean))
-            elif last:
-                yield last
-            self._last = event
-        if is_last and self._last:
-            yield self._last
-
-
-class _PointTier:
-    """Streaming decoder for a group of point-event classes, detected as peaks of the scores."""
-
-    def __init__(self, indices: Sequence[int], smoothing: Smoothing) -> None:
-        self.indices = indices
-        self.first = 0
-        self.smoothing = smoothing
-        self._waiting = np.zeros(0, np.float32)
-        self._num_searched = 0  # steps of `_waiting` that were already searched for peaks
-
-    def add(self, scores: FloatArray, is_last: bool) -> list[Run]:
-        """Consume the scores of the next steps; return a short window around each peak."""
-        best = with_class_agnostic(scores[:, self.indices]).max(axis=1)
-        waiting = self._waiting = np.concatenate([self._waiting, best])
-        gap = self.smoothing.gap
-        end = len(waiting) if is_last else max(self._num_searched, len(waiting) - gap)
-        windows = [
-            Run(
-                self.first + step - POINT_CONTEXT_STEPS,
-                self.first + step + POINT_CONTEXT_STEPS + 1,
-                0,
-            )
-            for step in peaks(waiting, gap).tolist()
-            if self._num_searched <= step < end and waiting[step] >= self.smoothing.threshold
-        ]
-        done = max(0, end - gap - POINT_CONTEXT_STEPS)
-        self.first, self._waiting, self._num_searched = (
-            self.first + done,
-            waiting[done:],
-            end - done,
-        )
-        return windows
-
-    def joined(self, events: Iterable[DetectedEvent], is_last: bool) -> Iterator[DetectedEvent]:
-        """Reduce each window to a point event at its centre."""
-        del is_last
-        for event in events:
-            middle = round((event.start + event.end) / 2, 3)
-            yield event._replace(start=middle, end=middle)
-
-
-def peaks(values: FloatArray, gap: int) -> NDArray[np.int64]:
-    """Return the indices of local maxima, each the largest within `gap` - 1 steps either way."""
-    # One extra element at the end, so that an empty array also has a window.
-    padded = np.pad(values, (gap - 1, gap), constant_values=-np.inf)
-    windows = sliding_window_view(padded, 2 * gap - 1)[: len(values)]
-    # Among equal maxima, the earliest is the peak.
-    return np.flatnonzero(windows.argmax(axis=1) == gap - 1)
-
-
-def with_class_agnostic(scores: FloatArray) -> FloatArray:
-    """Blend the scores (T, K) of mutually exclusive classes with their class-agnostic sum."""
-    of_any = scores.clip(0, 1).sum(axis=1, keepdims=True).clip(0, 1)
-    return np.asarray(
-        CLASS_AGNOSTIC_WEIGHT * of_any + (1 - CLASS_AGNOSTIC_WEIGHT) * scores, np.float32
-    )

@@ -14,7 +14,7 @@ import numpy as np
 
 from pipelines.annotations.timed_events import Event, with_length
 from pipelines.classifiers.motion_similarity import balanced_sample
-from pipelines.events.detector import VolumeReader
+from pipelines.events.streaming import VolumeReader
 from pipelines.features.extract_steps import crops_of
 from pipelines.features.motion_crop import READ_SIZE, moving_part, part_volume, small
 from pipelines.features.motion_volume import motion_between, open_motion, usual_fps

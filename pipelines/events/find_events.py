@@ -14,8 +14,9 @@ import numpy as np
 from pipelines.annotations.search_record import SearchRecord
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.classifiers.calibration import stated_percent
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched, clipped, cut_at_gaps, none_usable
-from pipelines.events.detector import DetectedEvent, EventDetector, StreamingDetector
+from pipelines.events.detector import EventDetector
 from pipelines.events.event_volumes import volume_readers
 from pipelines.events.likely_misses import find_likely_misses
 from pipelines.events.novelty import (
@@ -27,13 +28,14 @@ from pipelines.events.novelty import (
     novelty_score,
     sampled_frame_rates,
 )
+from pipelines.events.streaming import StreamingDetector
 from pipelines.features.appearance import ImageEncoder
 from pipelines.features.frame_rates import on_frame_rate
 from pipelines.features.step_features import absent_steps
 from pipelines.features.step_source import StepSource
 from pipelines.features.step_store import Digests, StoredSteps
 from pipelines.features.step_supply import StepSupply
-from pipelines.features.track_use import TrackReview, review_tracks
+from pipelines.features.track_review import TrackReview, review_tracks
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError, listed
 from pipelines.io.progress import Progress
 from pipelines.io.system import interruptible

@@ -11,7 +11,7 @@ import numpy as np
 
 from pipelines.classifiers.feature_classifier import TrainingVideos
 from pipelines.classifiers.motion_similarity import SimilarityClassifier
-from pipelines.events import detector
+from pipelines.events import detector, streaming
 from pipelines.events.feature_sets import feature_sets_of
 from pipelines.events.fit_kernel_ridge import SetTrainer
 from pipelines.events.fit_temporal_network import (
@@ -129,7 +129,7 @@ def _fit_ensemble(training: TrainingSet, seed: int) -> Fitted:
         if trainer is trainers[0] or any(shares)
     ]
     scores = {
-        number: detector.weighted([one.steps[number] for one in held_out], detection)
+        number: streaming.weighted([one.steps[number] for one in held_out], detection)
         for number in plain.steps
     }
     temporal_network, rescorer = None, None

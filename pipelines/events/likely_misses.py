@@ -5,7 +5,8 @@ from collections.abc import Sequence
 import numpy as np
 
 from pipelines.annotations.timed_events import Event, with_length
-from pipelines.events.detector import DetectedEvent, EventDetector
+from pipelines.events.decoding import DetectedEvent
+from pipelines.events.detector import EventDetector
 from pipelines.events.smoothing import steps_in
 from pipelines.io.arrays import FloatArray
 

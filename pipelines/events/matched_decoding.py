@@ -13,7 +13,7 @@ import numpy as np
 from scipy.special import expit, logit
 
 from pipelines.annotations.intervals import within, without
-from pipelines.events.detector import Smoothing
+from pipelines.events.decoding import Smoothing
 from pipelines.events.smoothing import steps_in
 from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.events.training_set import TrainingSet

@@ -6,7 +6,7 @@ from itertools import chain
 import numpy as np
 from scipy.optimize import nnls
 
-from pipelines.events import detector, smoothing
+from pipelines.events import decoding, smoothing, streaming
 from pipelines.events.fit_kernel_ridge import HeldOut
 from pipelines.events.training_set import TrainingSet
 from pipelines.io.arrays import DoubleArray, FloatArray
@@ -22,7 +22,7 @@ GAP_FACTOR = 0.7
 
 def detection_weights(training: TrainingSet, held_out: Sequence[HeldOut]) -> list[float]:
     def as_searched(scores: FloatArray) -> FloatArray:
-        return np.hstack([detector.with_class_agnostic(scores[:, tier]) for tier in training.tiers])
+        return np.hstack([decoding.with_class_agnostic(scores[:, tier]) for tier in training.tiers])
 
     def sampled(scores: HeldOut, number: int) -> FloatArray:
         # An unobserved class must not add to the class-agnostic score of the others.
@@ -79,7 +79,7 @@ def best_smoothings(
     scores: dict[int, FloatArray],
     ignores_class: bool = False,
     min_background: float = smoothing.MIN_BACKGROUND,
-) -> tuple[list[detector.Smoothing], float]:
+) -> tuple[list[decoding.Smoothing], float]:
     """Tune decoding on out-of-fold scores; return parameters per tier and an F1-based score."""
     gaps = [
         int(np.ceil(GAP_FACTOR * training.apart[tier[0]] / training.step_seconds))
@@ -118,7 +118,7 @@ def best_blend(
 
     def blend(weight: float) -> dict[int, FloatArray]:
         shares = [1 - weight, weight]
-        return {n: detector.weighted([scores[n], added[n]], shares) for n in scores}
+        return {n: streaming.weighted([scores[n], added[n]], shares) for n in scores}
 
     def quality(weight: float) -> float:
         _, points = best_smoothings(training, blend(weight), min_background=min_background)

@@ -15,9 +15,11 @@ import numpy as np
 from scipy.ndimage import uniform_filter1d
 
 from pipelines.annotations.timed_events import POINT_SECONDS, Event
+from pipelines.events.decoding import peaks
 from pipelines.events.detections import clipped
-from pipelines.events.detector import EventDetector, peaks, weighted
+from pipelines.events.detector import EventDetector
 from pipelines.events.smoothing import steps_in
+from pipelines.events.streaming import weighted
 from pipelines.features.step_features import StepFeatures, absent_steps
 from pipelines.io.arrays import FloatArray
 

@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from pipelines.annotations import intervals
 from pipelines.annotations.timed_events import Event, with_length
-from pipelines.events.detector import Smoothing, peaks, with_class_agnostic
+from pipelines.events.decoding import Smoothing, peaks, with_class_agnostic
 from pipelines.events.viterbi import Path, viterbi_paths
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 from pipelines.io.compiling import compiled

@@ -8,7 +8,7 @@ from sklearn.model_selection import GroupKFold
 
 from pipelines.annotations import intervals
 from pipelines.annotations.timed_events import Event, with_length
-from pipelines.events import detector, smoothing
+from pipelines.events import smoothing, streaming
 from pipelines.events.video_scorer import VideoInputs
 from pipelines.features.step_features import StepFeatures
 from pipelines.features.step_settings import StepSettings
@@ -22,7 +22,7 @@ class AnnotatedRecording(NamedTuple):
     group: str  # recordings of one group stay in the same fold
     events: Sequence[Event]
     annotated: Sequence[intervals.Span]  # marked intervals
-    volume_of: detector.VolumeReader | None = None  # computes the motion volume of an interval
+    volume_of: streaming.VolumeReader | None = None  # computes the motion volume of an interval
     volumes: Callable[[], Sequence[FloatArray | None]] = tuple  # returns those of the events
     denied: Sequence[Event] = ()  # negative examples: intervals answered "no" in `motion ask`
     # Whether the only labels are `motion ask` answers; such data is trained on but not evaluated.

@@ -14,17 +14,19 @@ from pipelines.annotations.skipped import skipped_notes
 from pipelines.annotations.timed_events import NOTHING
 from pipelines.events.detector import EventDetector
 from pipelines.events.feature_sets import PLACES
-from pipelines.events.learn_events import (
+from pipelines.events.tested_recordings import (
     Tested,
     count_minutes,
     describe_leakage,
+    tallies_of,
+    units_of,
+)
+from pipelines.events.tested_store import (
     read_reviewed,
     read_skipped_recordings,
     read_tested,
     read_track_use,
     read_validation,
-    tallies_of,
-    units_of,
 )
 from pipelines.inference.event_member import VALIDATION, EventsConfig
 from pipelines.inference.methods_paragraph import describe_detector

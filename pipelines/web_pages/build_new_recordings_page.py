@@ -11,8 +11,8 @@ from pipelines.annotations.observed_table import Source
 from pipelines.annotations.skipped import Skipped, skipped_notes
 from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.calibration import stated_percent
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.join_events import SearchedRecordings
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Output, run

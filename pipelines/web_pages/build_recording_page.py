@@ -12,20 +12,22 @@ from pipelines.annotations import intervals
 from pipelines.annotations.answers import ANSWERS
 from pipelines.annotations.skipped import skipped_notes
 from pipelines.annotations.timed_events import Event, with_length
-from pipelines.events.learn_events import (
+from pipelines.events.tested_recordings import (
     Tested,
-    Variant,
     classes_of,
     count_minutes,
     describe_leakage,
+    tallies_of,
+    units_of,
+)
+from pipelines.events.tested_store import (
+    Variant,
     read_reviewed,
     read_skipped_recordings,
     read_tested,
     read_track_use,
     read_validation,
     read_variants,
-    tallies_of,
-    units_of,
 )
 from pipelines.io.atomic import write_text
 from pipelines.io.colours import assign_colours

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from pipelines.annotations.intervals import Span
 from pipelines.annotations.timed_events import Event
-from pipelines.events.detector import DetectedEvent
+from pipelines.events.decoding import DetectedEvent
 from pipelines.web_pages.recording_names import shorten_names
 from pipelines.web_pages.svg import LINE_PX, WIDTH_PX, Figure, text_width_px, wrap
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 import msgspec
 
 from pipelines.annotations.intervals import shared
-from pipelines.events.learn_events import Tested, pairs_of, tallies_of, units_of
+from pipelines.events.tested_recordings import Tested, pairs_of, tallies_of, units_of
 from pipelines.io.atomic import write_bytes
 from pipelines.observations import metrics
 from pipelines.observations.independence import Units

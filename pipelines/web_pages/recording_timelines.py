@@ -11,7 +11,7 @@ from markupsafe import Markup
 from pipelines.annotations.intervals import Span, without
 from pipelines.annotations.timed_events import Event
 from pipelines.classifiers.calibration import stated_percent
-from pipelines.events.detector import DetectedEvent
+from pipelines.events.decoding import DetectedEvent
 from pipelines.io.threads import in_order, num_processors
 from pipelines.video.decoding import TimedFrame
 from pipelines.video.film_strip import (

@@ -24,7 +24,8 @@ from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
 from pipelines.events.event_volumes import with_event_volumes
 from pipelines.events.fit_detector import learn
-from pipelines.events.learn_events import MAX_FOLDS, read_tested
+from pipelines.events.learn_events import MAX_FOLDS
+from pipelines.events.tested_store import read_tested
 from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
 from pipelines.features import fetch_encoder
 from pipelines.features.appearance import ImageEncoder, read_encoder

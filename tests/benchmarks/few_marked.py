@@ -13,7 +13,7 @@ from pathlib import Path
 import numpy as np
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events.detector import DetectedEvent
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.fit_detector import learn
 from pipelines.events.learn_events import learn_and_test
 from pipelines.events.training_recordings import AnnotatedRecording

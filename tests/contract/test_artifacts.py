@@ -27,7 +27,7 @@ from pipelines.data.manifest import read_manifest
 from pipelines.data.report_overlap import OVERLAP_SCHEMA
 from pipelines.data.select_source import read_source
 from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
-from pipelines.events.learn_events import read_tested
+from pipelines.events.tested_store import read_tested
 from pipelines.features.step_store import StoredSteps
 from pipelines.flow.edge_store import EDGE_INDEX_SCHEMA, EdgeStore
 from pipelines.flow.extract_flow import FlowStore

@@ -73,7 +73,7 @@ ARTIFACTS = {
         "test_model.out classify_*.out label_with_teacher.out train_student.out",
         "evaluation.prediction_store:PredictionRow",
     ),
-    "tested events": ("*.tested", "events.learn_events:_Row"),
+    "tested events": ("*.tested", "events.tested_store:_Row"),
     "retrieved": ("retrieve.out", "evaluation.prediction_store:Retrieved"),
     "detections": ("detect_actions.out", "action_boxes.detection_store:DetectionRow"),
     "motion sheet": (

@@ -8,8 +8,8 @@ import pytest
 
 from pipelines import PipelineError, time_budget
 from pipelines.api.event_frames import events_frame
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 
 

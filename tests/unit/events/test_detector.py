@@ -7,14 +7,11 @@ import safetensors.numpy
 
 from pipelines.annotations.timed_events import Event
 from pipelines.events.calibration import fit_calibration
-from pipelines.events.detector import (
-    DEFAULT_CALIBRATION,
-    DetectedEvent,
-    EventDetector,
-    StreamingDetector,
-)
+from pipelines.events.decoding import DetectedEvent
+from pipelines.events.detector import DEFAULT_CALIBRATION, EventDetector
 from pipelines.events.fit_detector import learn
 from pipelines.events.learn_events import learn_and_test
+from pipelines.events.streaming import StreamingDetector
 from pipelines.events.targets import exclusive_tiers, per_step_targets
 from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.features.motion_windows import summaries

@@ -8,8 +8,8 @@ import pytest
 from pipelines.annotations.event_files import is_event_file, read_annotations
 from pipelines.annotations.other_programs import why_not_read
 from pipelines.annotations.timed_events import Event
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from pipelines.events.find_events import joined_parts
 from pipelines.io.unfinished import Unfinished

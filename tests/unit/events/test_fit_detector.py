@@ -7,9 +7,11 @@ import safetensors.numpy
 from pipelines.annotations.timed_events import Event
 from pipelines.events import smoothing
 from pipelines.events.annotated_recordings import with_confirmed
-from pipelines.events.detector import EventDetector, StreamingDetector, with_class_agnostic
+from pipelines.events.decoding import with_class_agnostic
+from pipelines.events.detector import EventDetector
 from pipelines.events.fit_detector import learn
 from pipelines.events.questions import Questions
+from pipelines.events.streaming import StreamingDetector
 from pipelines.events.targets import per_step_targets
 from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
 from pipelines.events.viterbi import runs, viterbi_paths

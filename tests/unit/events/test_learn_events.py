@@ -9,7 +9,9 @@ import pytest
 
 from pipelines.annotations.intervals import within
 from pipelines.data.own.recordings import Recording
-from pipelines.events.learn_events import LearnEvents, main, read_tested, tallies_of
+from pipelines.events.learn_events import LearnEvents, main
+from pipelines.events.tested_recordings import tallies_of
+from pipelines.events.tested_store import read_tested
 from pipelines.features.motion_volume import SHAPE
 from pipelines.features.step_store import Digests, write_part
 from tests.films import write_moving_square

@@ -1,7 +1,8 @@
 import numpy as np
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events.detector import EventDetector, Smoothing
+from pipelines.events.decoding import Smoothing
+from pipelines.events.detector import EventDetector
 from pipelines.events.likely_misses import find_likely_misses
 
 

@@ -10,9 +10,11 @@ from scipy.ndimage import gaussian_filter1d
 from docs.scripts import score_poses
 from pipelines.annotations.timed_events import Event
 from pipelines.events import fit_detector, fit_temporal_network, learn_events, matched_decoding
-from pipelines.events.detector import EventDetector, Smoothing, StreamingDetector
+from pipelines.events.decoding import Smoothing
+from pipelines.events.detector import EventDetector
 from pipelines.events.likely_misses import find_likely_misses
 from pipelines.events.matched_decoding import match_totals
+from pipelines.events.streaming import StreamingDetector
 from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.events.training_set import TrainingSet
 from pipelines.events.viterbi import runs

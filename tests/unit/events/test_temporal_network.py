@@ -6,8 +6,9 @@ import safetensors.numpy
 
 from pipelines.annotations.timed_events import Event
 from pipelines.events import fit_detector, tcn
-from pipelines.events.detector import EventDetector, StreamingDetector
+from pipelines.events.detector import EventDetector
 from pipelines.events.questions import Questions
+from pipelines.events.streaming import StreamingDetector
 from pipelines.events.training_recordings import AnnotatedRecording
 from pipelines.features.motion_windows import NUM_SUMMARY
 from pipelines.features.step_features import step_features

@@ -4,9 +4,9 @@ import numpy as np
 import pytest
 
 from pipelines.data.own.recordings import Recording
-from pipelines.events import learn_events, smoothing
+from pipelines.events import learn_events, smoothing, tested_recordings, tested_store
 from pipelines.events.calibration import fit_calibration
-from pipelines.events.detector import DetectedEvent
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.fit_detector import learn
 from pipelines.events.targets import exclusive_tiers, per_step_targets
 from pipelines.features.step_settings import STEP_SECONDS
@@ -64,8 +64,8 @@ def test_the_report_counts_each_class_in_its_own_time(tmp_path):
     days = [day(0, FEED), day(1, FEED, OTHER)]
     read = [(Recording(one.group, "", (), ()), {"": one}) for one in days]
     path = tmp_path / "tested.parquet"
-    learn_events.write_tested(path, learn_events._tested(read, iter([DETECTED] * 2)), {})
-    tested = learn_events.read_tested(path)
+    tested_store.write_tested(path, learn_events._tested(read, iter([DETECTED] * 2)), {})
+    tested = tested_store.read_tested(path)
 
-    assert agreement(learn_events.tallies_of(tested)).precision.value == 100
+    assert agreement(tested_recordings.tallies_of(tested)).precision.value == 100
     assert [row["detected"]["percent"] for row in budgets(tested, CLASSES)] == [20, 20]

@@ -12,7 +12,7 @@ from pipelines.features.extract_steps import crops_of
 from pipelines.features.step_features import absent_steps, read_step_features
 from pipelines.features.step_settings import choose_step_settings
 from pipelines.features.step_source import StepSource
-from pipelines.features.track_use import review_tracks, training_tracks
+from pipelines.features.track_review import review_tracks, training_tracks
 from pipelines.settings.datasets import CsvOptions
 from pipelines.tracks import keypoint_survey
 from pipelines.tracks.jitter import estimate_jitter, is_far_smoother

@@ -7,7 +7,8 @@ from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.features.extract_steps import crops_of
 from pipelines.features.step_settings import StepSettings, choose_step_settings
 from pipelines.features.step_source import StepSource
-from pipelines.features.track_use import describe_track_use, review_tracks, training_tracks
+from pipelines.features.track_review import review_tracks, training_tracks
+from pipelines.features.track_use import describe_track_use
 from pipelines.settings.datasets import CsvOptions
 from pipelines.tracks.keypoints import Skeleton
 from tests.pose_recordings import BODY, CORNERS, FPS, tracks_of, write_annotated, write_recording

@@ -6,8 +6,8 @@ from sklearn.metrics import cohen_kappa_score
 
 from pipelines.annotations.timed_events import Event
 from pipelines.cli.main import build_parser, main
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.observations.compare_observers import Pair, compare, read_pairs

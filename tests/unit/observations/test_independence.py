@@ -9,7 +9,7 @@ import pytest
 from pipelines import agreement, time_budget
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.csv_adapter import annotated
-from pipelines.events import learn_events
+from pipelines.events import tested_recordings
 from pipelines.io.errors import ConfigError
 from pipelines.observations.dataset_columns import check_dataset_column, list_extra_cells
 from pipelines.observations.independence import find_units
@@ -74,10 +74,10 @@ def count_in_training(root, independent):
     dataset = annotated(CsvOptions(root=str(root)))
     check_dataset_column(independent, dataset, "independent")
     tested = [
-        learn_events.Tested(recording.path, 1, recording.group, recording.events, [], [])
+        tested_recordings.Tested(recording.path, 1, recording.group, recording.events, [], [])
         for recording in dataset.recordings
     ]
-    return learn_events.units_of(tested, [*list_extra_cells(dataset)], independent).number
+    return tested_recordings.units_of(tested, [*list_extra_cells(dataset)], independent).number
 
 
 @pytest.mark.slow
@@ -179,21 +179,21 @@ def test_cross_validation_counts_the_same_units(is_tracked):
     tested = []
     for video, mouse in zip("123456", "aabbcc", strict=True):
         events, tracks = [Event(1, 2, "rear", mouse)], [mouse if is_tracked else ""]
-        tested.append(learn_events.Tested(video, 9, video, events, [], [], tracks))
+        tested.append(tested_recordings.Tested(video, 9, video, events, [], [], tracks))
 
-    assert len(learn_events.tallies_of(tested)) == 3
-    assert Validation(learn_events.pairs_of(tested)).summarise()[0].n_independent == 3
+    assert len(tested_recordings.tallies_of(tested)) == 3
+    assert Validation(tested_recordings.pairs_of(tested)).summarise()[0].n_independent == 3
 
 
 @pytest.mark.parametrize(("groups", "is_split"), [("1234", True), ("xxxx", True), ("xxyy", False)])
 def test_a_unit_in_several_folds_is_reported(groups, is_split):
     tested = [
-        learn_events.Tested(video, 9, group, [Event(1, 2, "rear", mouse)], [], [])
+        tested_recordings.Tested(video, 9, group, [Event(1, 2, "rear", mouse)], [], [])
         for video, mouse, group in zip("1234", "aabb", groups, strict=True)
     ]
-    units = learn_events.units_of(tested, independent="subject")
+    units = tested_recordings.units_of(tested, independent="subject")
 
-    assert ("`group`" in learn_events.describe_leakage(tested, units)) == is_split
+    assert ("`group`" in tested_recordings.describe_leakage(tested, units)) == is_split
 
 
 @pytest.mark.parametrize("column", ["subject", "Mouse"])
@@ -208,7 +208,7 @@ def test_the_table_of_variables_may_name_the_animals(mice, column):
 @pytest.mark.parametrize(("groups", "is_warned"), [("1234", True), ("xx34", True), ("xxyy", False)])
 def test_the_training_report_warns_of_recordings_without_a_group(groups, is_warned):
     tested = [
-        learn_events.Tested(video, 9, group, [Event(1, 2, "rear", "Rex")], [(0, 9)], [])
+        tested_recordings.Tested(video, 9, group, [Event(1, 2, "rear", "Rex")], [(0, 9)], [])
         for video, group in zip("1234", groups, strict=True)
     ]
 

@@ -17,8 +17,8 @@ from pipelines.annotations.timed_events import Event
 from pipelines.cli.main import build_parser, main
 from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.events.annotated_recordings import _training_data
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from pipelines.events.training_recordings import with_annotated_intervals
 from pipelines.features.step_settings import STEP_SECONDS, StepSettings

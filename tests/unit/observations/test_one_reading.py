@@ -19,8 +19,8 @@ from pipelines.data.own.csv_adapter import annotated
 from pipelines.data.own.recording_summary import annotations_beside_clips
 from pipelines.data.own.recordings import in_seconds
 from pipelines.events.annotated_recordings import _training_data
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from pipelines.events.targets import per_step_targets
 from pipelines.events.training_recordings import with_annotated_intervals

@@ -5,8 +5,8 @@ import pytest
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.timed_events import Event
 from pipelines.cli.main import build_parser, main
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from pipelines.io.errors import PipelineError
 from pipelines.observations.compare_observers import compare, read_pairs

@@ -8,8 +8,8 @@ import pytest
 from pipelines.cli.main import build_parser, main
 from pipelines.cli.train import read_dataset_options, write_settings
 from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from pipelines.io.errors import ConfigError
 from pipelines.labelling.playlist import open_annotations

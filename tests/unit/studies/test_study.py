@@ -21,8 +21,8 @@ from pipelines.data.own.csv_adapter import annotated
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.data.own.recordings import in_seconds, remove_gaps
 from pipelines.events.annotated_recordings import _training_data
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from pipelines.events.training_recordings import with_annotated_intervals
 from pipelines.features.step_settings import STEP_SECONDS, StepSettings

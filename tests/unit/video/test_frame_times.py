@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from pipelines.observations.reading import read_observations
 from pipelines.studies.study import StudySource

@@ -4,8 +4,8 @@ import io
 import numpy as np
 from PIL import Image, ImageColor
 
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.io.colours import PALETTE
 from pipelines.io.provenance import written_by
 from pipelines.web_pages.build_new_recordings_page import detections_report

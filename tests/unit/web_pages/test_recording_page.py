@@ -3,15 +3,15 @@ from pathlib import Path
 import pytest
 
 from pipelines.annotations.timed_events import Event
-from pipelines.events import learn_events
-from pipelines.events.detector import DetectedEvent
+from pipelines.events import tested_recordings
+from pipelines.events.decoding import DetectedEvent
 from pipelines.web_pages.build_recording_page import mistakes
 from pipelines.web_pages.previous_detector import compare_with_previous
 
 
 def recording(name, true, detected, annotated=(0, 60)):
     found = [DetectedEvent(*event, 0.5) for event in detected]
-    return learn_events.Tested(
+    return tested_recordings.Tested(
         f"{name}.csv", 60, name, [Event(*event) for event in true], [annotated], found
     )
 

@@ -10,8 +10,8 @@ from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.data.own.recording_summary import write_summary
 from pipelines.data.own.recordings import Recording, check_testable, in_seconds
+from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detections import Detections, Searched
-from pipelines.events.detector import DetectedEvent
 from pipelines.events.event_exports import write_events
 from pipelines.io.csv_rows import read_table
 from pipelines.io.errors import DatasetError

@@ -1,0 +1,101 @@
+"""Recordings with their out-of-fold detections, and the statistics of cross-validation."""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from pipelines.annotations.intervals import Span, merged, within, without
+from pipelines.annotations.timed_events import Event
+from pipelines.events.decoding import DetectedEvent
+from pipelines.observations.compare_observers import Pair
+from pipelines.observations.independence import Cell, Units
+from pipelines.observations.metrics import Tally, by_group, tally
+from pipelines.observations.validation import Validation
+
+
+class Tested(NamedTuple):
+    path: str  # relative to the dataset's root or absolute
+    seconds: float  # duration
+    group: str  # recordings of one group are in the same fold
+    true: Sequence[Event]  # the annotations
+    annotated: Sequence[Span]  # marked intervals
+    found: Sequence[DetectedEvent]  # detections of a model that was not trained on this recording
+    subjects: Sequence[str] = ("",)  # the tracked animals; "" for the whole frame
+    # Intervals in which a subject was not observed for a class, or for any if the label is "".
+    unobserved: Sequence[Event] = ()
+
+    def by_subject(self) -> Iterator[tuple[str, list[Event], list[DetectedEvent]]]:
+        for subject in self.subjects:
+            true = [event for event in self.true if subject in ("", event.subject)]
+            yield subject, true, [event for event in self.found if event.subject == subject]
+
+    def judged(self, subject: str, label: str = "") -> list[Span]:
+        """Return the evaluated intervals: the marked ones, or else all observed time."""
+        gaps = (e for e in self.unobserved if e.subject == subject and e.label in ("", label))
+        return without(self.annotated or [(0.0, self.seconds)], merged(gaps))
+
+    @property
+    def evaluated(self) -> list[Span]:
+        return merged(span for subject in self.subjects for span in self.judged(subject))
+
+
+def count_minutes(tested: Sequence[Tested]) -> float:
+    return sum(end - start for recording in tested for start, end in recording.evaluated) / 60
+
+
+def classes_of(tested: Sequence[Tested]) -> list[str]:
+    return sorted({event.label for one in tested for event in one.true})
+
+
+def units_of(tested: Sequence[Tested], cells: Sequence[Cell] = (), independent: str = "") -> Units:
+    return Validation(pairs_of(tested)).find_units(cells, independent)
+
+
+def describe_leakage(tested: Sequence[Tested], units: Units) -> str:
+    """Warn if `held_out_folds` does not keep each unit's recordings together; or return ""."""
+    has_groups = len({recording.group for recording in tested if recording.true}) > 1
+    parts = {
+        (units.by_video[recording.path], recording.group if has_groups else recording.path)
+        for recording in tested
+    }
+    if len(parts) == units.number:
+        return ""
+    remedy = f"Give each {units.kind} one value in the annotations' column `group`"
+    if units.number == 1:
+        remedy = "Annotate others, with their own values in the column `group`"
+    return (
+        f"Cross-validation splits the recordings of one {units.kind} between folds, so the scores "
+        f"are optimistic for new ones. {remedy}."
+    )
+
+
+def tallies_of(tested: Sequence[Tested], units: Units | None = None) -> list[Tally]:
+    """Return a tally for each independent unit. For a part of a study, give the study's `units`."""
+    classes, units = classes_of(tested), units or units_of(tested)
+    tallies = [
+        tally(true, [event.event for event in detected], classes, one.judged(subject))
+        for one in tested
+        for subject, true, detected in one.by_subject()
+    ]
+    return by_group(tallies, (units.by_video[one.path] for one in tested for _ in one.subjects))
+
+
+def pairs_of(tested: Sequence[Tested]) -> list[Pair]:
+    """Return each animal's annotations and detections, within the evaluated intervals."""
+    pairs = []
+    for recording in tested:
+        for subject, true, detected in recording.by_subject():
+            observed = recording.judged(subject)
+            partly_labelled = sorted({gap.label for gap in recording.unobserved} - {""})
+            narrower = {label: recording.judged(subject, label) for label in partly_labelled}
+            first, second = (
+                [
+                    piece
+                    for event in events
+                    for piece in within([event], narrower.get(event.label, observed), True)
+                ]
+                for events in (true, [detection.event for detection in detected])
+            )
+            pairs.append(
+                Pair(first, second, observed, narrower, recording.path, subject, recording.group)
+            )
+    return pairs

@@ -37,3 +37,19 @@ def test_commands_run_by_their_former_name():
     answer = subprocess.run(command, capture_output=True, text=True, check=True)
 
     assert "--frames" in answer.stdout
+
+
+@pytest.mark.parametrize(
+    ("former", "name", "today"),
+    [
+        ("events.detector", "peaks", "events.decoding"),
+        ("events.detector", "weighted", "events.streaming"),
+        ("events.learn_events", "pairs_of", "events.tested_recordings"),
+        ("events.learn_events", "read_tested", "events.tested_store"),
+        ("features.track_use", "review_tracks", "features.track_review"),
+    ],
+)
+def test_a_module_that_was_split_keeps_its_names(former, name, today):
+    function = getattr(importlib.import_module(f"pipelines.{former}"), name)
+
+    assert function.__module__ == f"pipelines.{today}"

@@ -1,8 +1,9 @@
 """The runs behind a row of a table. Each row is a variant of the target."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from pathlib import Path
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -39,6 +40,7 @@ from pipelines.tables.definition import (
     TableDefinition,
     read_definition,
 )
+from pipelines.tables.runs_store import RunConfig
 
 # Measures that need retrieval or detection runs instead of classification.
 ROLES = {"recall": "retrieval", "map": "detections"}
@@ -94,76 +96,149 @@ def row_config(
     plan: Plan, target: str, table: str, row: RowDefinition, result: str, name: str = ""
 ) -> Section:
     """Return the fields of a `RowConfig`, for the row `name` of results/`result`.csv."""
-    about, defined_source = definition(plan, table, target), row.source
+    about, place = definition(plan, table, target), f"{table}, row {row.name}"
     name = name or about.key(row)
-    row = _with_present_source(plan, target, row)
-    with blaming(f"{table}, row {row.name}"):
-        reason = _encoder_unavailable(plan, _encoder(plan, target)) if row.on_encoder else ""
-        settings = None if reason else row_settings(plan, target, table, row)
-        variants = _row_targets(plan, target, row, settings.preset) if settings else (target,)
-    values = plan.settings.targets[variants[0]]
-    preset = plan.settings.presets[values["preset"]]
-    dataset, role = values["dataset"], _role(row)
-    reason = reason or row.unavailable or _row_unavailable(plan, variants[0], row)
-    # Where rows are methods, the preset's number of labels is only an upper bound.
-    if role != "detections" and about.layout not in BY_METHOD:
-        reason = reason or _too_few_labels(plan, variants[0], row)
-    reason = reason or unavailable(plan, variants[0], row.method)
-    network = "motion" if row.method == "motion_teacher" else "appearance"
-    splits = plan.splits(variants[0])[: 1 if about.splits == "first" else None]
-    if row.method in TEACHERS:
-        reason = reason or _untestable_teacher(plan, variants[0], splits)
-    in_own_table = f"{target}_{table}", about.key(row)  # For the row of a claim.
-    with blaming(f"{table}, row {row.name}", OtherBackboneError):
-        planned = [
-            with_finished(plan, replace(run, draw=draw), (result, name), in_own_table)
-            for draw, variant in enumerate(() if reason else variants)
-            for run in runs(plan, variant, [row.method], role, splits)
-        ]
-    clips = preset["clips"] if row.method in TEACHERS else preset["evaluation"]["clips"]
-    is_learnt = row.method not in (*WITHOUT_SOURCE, *preset["weights"])
-    remarks = [row.note, *row_remarks.teacher_labels(dataset, planned)]
-    if settings and planned:
-        plan.rows[f"{result}/{name}"] = settings
-        remarks += row_remarks.ignored_changes(settings)
-    remarks += row_remarks.continued_trainings(plan, planned)
-    remarks += row_remarks.stretched_frames(plan, preset, planned)
-    if num_steps := preset["tables"]["num_steps"]:
-        remarks.append(f"only {num_steps} steps per training")
-    if role == "test":  # Retrieval and detection use all labels.
-        remarks += row_remarks.label_budget(plan, variants[0], row.method)
-    if role == "detections" and planned:
-        remarks += row_remarks.person_boxes(plan, variants[0])
-    if about.layout in BY_METHOD:
-        remarks += row_remarks.linear_probe(preset, row.method)
-    remarks += row_remarks.unapplied_changes(preset, about, row)
-    if settings and not has_papers_settings(plan, settings):
-        remarks += row_remarks.scaled_value(preset, about, row)
-        remarks += row_remarks.unscaled_stride(settings.variant.preset.values, preset, row)
-    initial_model = planned[0].initial if planned else ""
-    curves = [run.initial if "pretext_top1" in row.measures else "" for run in planned]
+    with blaming(place):
+        resolved = _resolve_row(plan, target, table, row)
+    reason = _why_unavailable(plan, resolved)
+    planned = []
+    if not reason:
+        in_own_table = f"{target}_{table}", about.key(resolved.row)  # For the row of a claim.
+        with blaming(place, OtherBackboneError):
+            planned = [
+                with_finished(plan, run, (result, name), in_own_table)
+                for run in _row_runs(plan, resolved)
+            ]
+    if resolved.settings and planned:
+        plan.rows[f"{result}/{name}"] = resolved.settings
     return {
         "name": name,
         "method": row.method,
-        "backbone": backbone_from(plan, preset["backbones"][network], initial_model),
-        "num_frames": clips["num_frames"],
-        "resolution": clips["crop_px"],
-        "source": "+".join(values["source"]) if is_learnt else "",
-        "has_other_source": row.source != defined_source,
+        **_network_fields(plan, resolved, planned),
+        "has_other_source": resolved.row.source != row.source,
         "measures": row.measures,
         "gain_over": row.gain_over,
         "supervised": row.supervised,
-        "published": about.published(row, dataset),
+        "published": about.published(resolved.row, plan.dataset(resolved.target)),
         "unavailable": reason,
-        "note": "; ".join(filter(None, remarks)),
-        "runs": [run if role == "test" else replace(run, predictions="") for run in planned],
-        "histories": [
-            path and Path(path).with_name("history.parquet").as_posix() for path in curves
-        ],
-        "trainings": row_remarks.trainings(plan, variants, planned),
-        "retrievals": ["" if role == "test" else run.predictions for run in planned],
-        "max_labels_per_frame": preset["evaluation"]["detection"]["max_labels_per_frame"],
+        "note": "; ".join(filter(None, _remarks(plan, resolved, planned))),
+        **_run_fields(plan, resolved, planned),
+        "max_labels_per_frame": resolved.preset["evaluation"]["detection"]["max_labels_per_frame"],
     }
+
+
+class _ResolvedRow(NamedTuple):
+    """A row's definition, applied to a target."""
+
+    table: TableDefinition
+    row: RowDefinition  # with a source that is present, see `_with_present_source`
+    settings: RowSettings | None  # None if the row's encoder is unavailable
+    variants: Sequence[str]  # see `_row_targets`
+    preset: Section  # of the first variant
+    encoder_problem: str
+
+    @property
+    def target(self) -> str:
+        """The first variant. The others differ from it only in their subset of the labels."""
+        return self.variants[0]
+
+
+def _resolve_row(plan: Plan, target: str, table: str, row: RowDefinition) -> _ResolvedRow:
+    row = _with_present_source(plan, target, row)
+    settings, variants, encoder_problem = None, [target], ""
+    if row.on_encoder:
+        encoder_problem = _encoder_unavailable(plan, _encoder(plan, target))
+    if not encoder_problem:
+        settings = row_settings(plan, target, table, row)
+        variants = [*_row_targets(plan, target, row, settings.preset)]
+    about, preset = definition(plan, table, target), plan.settings.presets[plan.preset(variants[0])]
+    return _ResolvedRow(about, row, settings, variants, preset, encoder_problem)
+
+
+def _why_unavailable(plan: Plan, resolved: _ResolvedRow) -> str:
+    """Return the first reason why a row cannot be measured, or ""."""
+    row, target = resolved.row, resolved.target
+    if reason := resolved.encoder_problem or row.unavailable or _missing_input(plan, target, row):
+        return reason
+    # Where rows are methods, the preset's number of labels is only an upper bound.
+    states_labels = _role(row) != "detections" and resolved.table.layout not in BY_METHOD
+    if states_labels and (reason := _too_few_labels(plan, target, row)):
+        return reason
+    if reason := unavailable(plan, target, row.method):
+        return reason
+    if row.method in TEACHERS:
+        return _untestable_teacher(plan, target, _row_splits(plan, resolved))
+    return ""
+
+
+def _row_splits(plan: Plan, resolved: _ResolvedRow) -> Sequence[str]:
+    splits = plan.splits(resolved.target)
+    return splits[:1] if resolved.table.splits == "first" else splits
+
+
+def _row_runs(plan: Plan, resolved: _ResolvedRow) -> Iterator[RunConfig]:
+    row, splits = resolved.row, _row_splits(plan, resolved)
+    for draw, variant in enumerate(resolved.variants):
+        for run in runs(plan, variant, [row.method], _role(row), splits):
+            yield replace(run, draw=draw)
+
+
+def _network_fields(plan: Plan, resolved: _ResolvedRow, planned: Sequence[RunConfig]) -> Section:
+    method, preset = resolved.row.method, resolved.preset
+    network = "motion" if method == "motion_teacher" else "appearance"
+    initial_model = planned[0].initial if planned else ""
+    clips = preset["clips"] if method in TEACHERS else preset["evaluation"]["clips"]
+    source = ""
+    if method not in (*WITHOUT_SOURCE, *preset["weights"]):
+        source = "+".join(plan.settings.targets[resolved.target]["source"])
+    return {
+        "backbone": backbone_from(plan, preset["backbones"][network], initial_model),
+        "num_frames": clips["num_frames"],
+        "resolution": clips["crop_px"],
+        "source": source,
+    }
+
+
+def _run_fields(plan: Plan, resolved: _ResolvedRow, planned: Sequence[RunConfig]) -> Section:
+    """Return the runs, and each one's further files; "" for a file that the row does not read."""
+    test_runs, retrievals = planned, [""] * len(planned)
+    if _role(resolved.row) != "test":
+        test_runs = [replace(run, predictions="") for run in planned]
+        retrievals = [run.predictions for run in planned]
+    return {
+        "runs": test_runs,
+        "histories": [_pretext_history(resolved.row, run) for run in planned],
+        "trainings": row_remarks.trainings(plan, resolved.variants, planned),
+        "retrievals": retrievals,
+    }
+
+
+def _pretext_history(row: RowDefinition, run: RunConfig) -> str:
+    if run.initial and "pretext_top1" in row.measures:
+        return Path(run.initial).with_name("history.parquet").as_posix()
+    return ""
+
+
+def _remarks(plan: Plan, resolved: _ResolvedRow, planned: Sequence[RunConfig]) -> Iterator[str]:
+    row, settings, preset = resolved.row, resolved.settings, resolved.preset
+    yield row.note
+    yield from row_remarks.teacher_labels(plan.dataset(resolved.target), planned)
+    if settings and planned:
+        yield from row_remarks.ignored_changes(settings)
+    yield from row_remarks.continued_trainings(plan, planned)
+    yield from row_remarks.stretched_frames(plan, preset, planned)
+    if num_steps := preset["tables"]["num_steps"]:
+        yield f"only {num_steps} steps per training"
+    if _role(row) == "test":  # Retrieval and detection use all labels.
+        yield from row_remarks.label_budget(plan, resolved.target, row.method)
+    if _role(row) == "detections" and planned:
+        yield from row_remarks.person_boxes(plan, resolved.target)
+    if resolved.table.layout in BY_METHOD:
+        yield from row_remarks.linear_probe(preset, row.method)
+    yield from row_remarks.unapplied_changes(preset, resolved.table, row)
+    if settings and not has_papers_settings(plan, settings):
+        yield from row_remarks.scaled_value(preset, resolved.table, row)
+        yield from row_remarks.unscaled_stride(settings.variant.preset.values, preset, row)
 
 
 def reads_source(plan: Plan, target: str, row: RowDefinition) -> bool:
@@ -300,8 +375,8 @@ def _missing_source(plan: Plan, *source: str) -> str:
     return ""
 
 
-def _row_unavailable(plan: Plan, target: str, row: RowDefinition) -> str:
-    """Return why a row cannot be measured, or ""."""
+def _missing_input(plan: Plan, target: str, row: RowDefinition) -> str:
+    """Return which source, labels, weights or boxes a row lacks, or ""."""
     values = plan.settings.targets[target]
     if row.source and (reason := _missing_source(plan, *values["source"])):
         return reason

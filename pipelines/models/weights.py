@@ -6,6 +6,7 @@ Equal weights, metadata and provenance give identical bytes.
 import hashlib
 import io
 import json
+import zipfile
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
@@ -20,6 +21,7 @@ from pipelines.io.errors import ContractError, listed, raise_machine_error, reme
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.heads import Classifier, build_classifier, load_state
 from pipelines.settings.clips import ClipConfig
+from pipelines.settings.training import KEPT_NOTE, KEPT_SETTINGS
 
 ARTIFACT = "model"
 VERSION = 1
@@ -31,6 +33,8 @@ class ModelFile(TypedDict):
     The file is a `torch.save` dictionary that loads with `weights_only=True`.
     `pipelines.models.weights.load_classifier(path, "train_teacher")` gives the network and its
     `meta`. To use a model on videos, see docs/inference.md.
+
+    A kept checkpoint's zip archive also has the training's settings, in `archive/training.json`.
     """
 
     artifact: str  # The text "model".
@@ -87,6 +91,10 @@ def save_model(
     # Serialise in memory, because torch.save would store the file name in the archive.
     buffer = io.BytesIO()
     torch.save(content, buffer)
+    if KEPT_NOTE in meta.notes:
+        # For planning, which must not import torch. A plain ZipInfo has a constant date.
+        with zipfile.ZipFile(buffer, "a") as archive:
+            archive.writestr(zipfile.ZipInfo(KEPT_SETTINGS), stamp["config"])
     write_bytes(path, buffer.getvalue())
 
 

@@ -16,7 +16,7 @@ from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.settings.layers import Change
 from pipelines.settings.row_settings import RowSettings
 from pipelines.settings.sections import Section
-from pipelines.settings.training import KEPT_NOTE
+from pipelines.settings.training import KEPT_NOTE, KEPT_SETTINGS
 from pipelines.settings.values import ENCODER_PREFIX
 
 # Entry of `made_from` in each stage whose network derives from a kept checkpoint.
@@ -85,7 +85,14 @@ def _origin(plan: Plan, preset: str, path: str) -> Change:
 
 
 def _training_settings(path: str) -> Section:
-    """Return the settings that a kept checkpoint records; {} for any other file.
+    """Return the settings that a kept checkpoint records; {} for any other file."""
+    with suppress(zipfile.BadZipFile, KeyError, ValueError), zipfile.ZipFile(path) as archive:
+        return json.loads(archive.read(KEPT_SETTINGS))
+    return _legacy_training_settings(path)
+
+
+def _legacy_training_settings(path: str) -> Section:
+    """Legacy (0.11): read the settings of a kept checkpoint without `KEPT_SETTINGS`.
 
     Planning must not import torch, so this lists the strings of a `ModelFile` without loading it.
     """

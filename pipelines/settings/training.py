@@ -130,6 +130,8 @@ EPOCHS_OF_DROPS = (40, 60, 80)
 # The default of compute.kept_checkpoints, and their folder beside model.pt.
 NUM_KEPT_CHECKPOINTS, KEPT_FOLDER = 5, "checkpoints"
 KEPT_NOTE = "checkpoint"  # The key in a model's notes that marks such a file.
+# The member of its zip archive with the training's settings. torch.load requires this folder.
+KEPT_SETTINGS = "archive/training.json"
 
 
 class ScheduleConfig(Config):

@@ -1,15 +1,17 @@
+import io
 import json
 import logging
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+import torch
 
 from pipelines.evaluation import try_stages
 from pipelines.io.errors import ConfigError
 from pipelines.models.heads import build_classifier
-from pipelines.models.weights import ModelMeta, save_model
-from pipelines.plan import evaluation
+from pipelines.models.weights import ModelMeta, load_stored_model, save_model
+from pipelines.plan import evaluation, kept_checkpoints
 from pipelines.plan.links import link_all
 from pipelines.plan.pretraining import pretrain
 from pipelines.runner import trials
@@ -103,3 +105,42 @@ def test_other_files_and_rows_keep_the_presets_settings(networks):
 def test_a_checkpoint_neither_chooses_code_nor_overrides_the_user(networks, backbone, edits):
     with pytest.raises(ConfigError, match=backbone):
         networks("kept", backbone, **edits)
+
+
+SETTINGS = {"backbone": "r3d-18", "dataset": "Mäuse"}
+
+
+@pytest.fixture
+def checkpoint(tmp_path):
+    path, meta = tmp_path / "epoch1.pt", ModelMeta("r3d-18", "rgb", 0, notes={KEPT_NOTE: "epoch1"})
+    save_model(path, meta, {"bias": torch.arange(3.0)}, {"config": json.dumps(SETTINGS)})
+    return path
+
+
+def test_recorded_settings_are_read_without_the_pickle(checkpoint, monkeypatch):
+    monkeypatch.delattr(kept_checkpoints, "pickletools")
+
+    assert kept_checkpoints._training_settings(str(checkpoint)) == SETTINGS
+
+
+@pytest.mark.parametrize("mmap", [False, True])
+def test_torch_opens_a_checkpoint_with_recorded_settings(checkpoint, mmap):
+    content = torch.load(checkpoint, weights_only=True, mmap=mmap)
+
+    assert content["state"]["bias"].tolist() == [0, 1, 2]
+
+
+def test_a_checkpoints_bytes_do_not_depend_on_the_time(checkpoint, monkeypatch):
+    before, stored = checkpoint.read_bytes(), load_stored_model(checkpoint, "pretrain")
+    monkeypatch.setattr("time.time", lambda: 1e9)
+    save_model(checkpoint, stored.meta, stored.state, stored.stamp)
+
+    assert checkpoint.read_bytes() == before
+
+
+def test_a_legacy_checkpoint_has_its_settings_only_in_the_pickle(checkpoint):
+    buffer = io.BytesIO()
+    torch.save(torch.load(checkpoint, weights_only=True), buffer)
+    checkpoint.write_bytes(buffer.getvalue())
+
+    assert kept_checkpoints._training_settings(str(checkpoint)) == SETTINGS

@@ -10,7 +10,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, BinaryIO
@@ -191,3 +191,7 @@ def measured(pid: int, record: Snakemake, fork_pid: int = 0) -> Iterator[None]:
         yield
     if cpu_seconds is not None:
         record.cpu_time, record.cpu_usage = cpu_seconds, 100 * cpu_seconds
+
+
+def single_jobs(jobs: Iterable[Snakemake]) -> list[Snakemake]:
+    return [one for job in list(jobs) for one in (job.jobs if job.is_group() else [job])]

@@ -4,8 +4,9 @@ Snakemake starts every job after one that has run, even if that wrote the same c
 """
 
 import csv
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+import logging
+from collections.abc import Callable, Container, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ from pipelines.io.atomic import digest_of
 from pipelines.io.content import content_digest
 from pipelines.io.former_outputs import BENCHMARK, LOG, FormerOutputs, digest_path, remove_version
 from pipelines.plan.job import Snakemake
+from pipelines.runner.jobs import single_jobs
 
 # The expensive rules that read their inputs whole. A training reads only some videos of its shards,
 # so it compares them itself: see `pipelines.training.training_data`.
@@ -34,22 +36,35 @@ def is_training(rule: Snakemake) -> bool:
     return bool(rule.output.get("history"))
 
 
-@contextmanager
-def keeping_outputs(workflow: Snakemake, jobs: Iterable[Snakemake]) -> Iterator[None]:
-    """Keep the jobs' outputs. Afterwards, only those remain that were replaced or deleted."""
-    kept = []
-    try:
-        for job in jobs:
-            former = FormerOutputs(job.output)
-            kept.append(former)
-            if Path(job.output[0]).is_file():
-                reports = {LOG: Path(job.log[0]), BENCHMARK: Path(job.benchmark)}
-                former.keep(reports, is_training(job.rule))
-            if _is_forced(workflow, job):
-                former.prevent_reuse()
-        yield
-    finally:
-        for former in kept:
+class OutputKeeper(logging.Handler):
+    """Log handler that keeps the outputs of some rules' jobs just before they start.
+
+    Not all jobs are known when the run begins: Snakemake plans further ones after a checkpoint.
+    """
+
+    def __init__(self, workflow: Snakemake, rules: Container[Snakemake]) -> None:
+        super().__init__()
+        self._workflow, self._rules = workflow, rules
+        self._kept: dict[Snakemake, FormerOutputs] = {}  # By job.
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if getattr(record, "event", None) != "job_started":
+            return
+        for job in single_jobs(self._workflow.scheduler.running):
+            if job.rule in self._rules and job not in self._kept:
+                self._keep(job)
+
+    def _keep(self, job: Snakemake) -> None:
+        former = self._kept[job] = FormerOutputs(job.output)
+        if Path(job.output[0]).is_file():
+            reports = {LOG: Path(job.log[0]), BENCHMARK: Path(job.benchmark)}
+            former.keep(reports, is_training(job.rule))
+        if _is_forced(self._workflow, job):
+            former.prevent_reuse()
+
+    def remove_duplicates(self) -> None:
+        """Leave only the outputs that were replaced or deleted."""
+        for former in self._kept.values():
             former.remove_duplicates()
 
 

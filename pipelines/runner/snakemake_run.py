@@ -45,7 +45,7 @@ from pipelines.runner.explanations import explain, show_results
 from pipelines.runner.failures import Failures
 from pipelines.runner.file_times import recording_times, restore_times
 from pipelines.runner.installation import check_commands
-from pipelines.runner.jobs import run_job
+from pipelines.runner.jobs import run_job, single_jobs
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
 from pipelines.runner.repeated_work import (
     FREEZE,
@@ -190,6 +190,10 @@ class SnakemakeRun:
                 self._try_code(jobs, budget_gb=None)
                 return
             stack.enter_context(self._configuration.snapshot(workflow))
+            if executor.name != "touch":
+                keeper = reuse.OutputKeeper(workflow, self._reusing_rules)
+                self._log.listeners.append(keeper)
+                self._while_jobs_run.callback(keeper.remove_duplicates)
             if executor.name == "slurm":
                 self.cluster.connect(settings)
                 self._log.listeners.insert(0, TimeLimits(workflow))
@@ -288,7 +292,7 @@ class SnakemakeRun:
         if not self._workflow.touch:
             if self._workflow.local_exec:
                 self._announce()
-            self._protect_finished_work(waiting)
+            self._confirm_overwriting(waiting)
         self._plan.stages.remember_start()
         if not self._terminal:
             return
@@ -296,13 +300,10 @@ class SnakemakeRun:
         for number in stop_signals():
             signal.signal(number, self._end_quietly)
 
-    def _protect_finished_work(self, jobs: list[Snakemake]) -> None:
-        """Ask before hours of work are overwritten, and keep the outputs that may be reused."""
+    def _confirm_overwriting(self, jobs: list[Snakemake]) -> None:
         terminal = self._terminal
         if terminal and overwrites_hours(jobs) and not terminal.confirm("Update this work?"):
             stop(f"Not started. To ignore your edits and keep using the finished work, {FREEZE}")
-        reusing = [job for job in jobs if job.rule in self._reusing_rules]
-        self._while_jobs_run.enter_context(reuse.keeping_outputs(self._workflow, reusing))
 
     def _check_networks(self) -> None:
         """Stop if the GPU is unusable or too small, or if a user's code or checkpoint is wrong."""
@@ -351,7 +352,7 @@ class SnakemakeRun:
 
     def report_failed_jobs(self) -> None:
         """Log every failed job with its reason."""
-        failed = [job.jobid for job in _single_jobs(self._workflow.scheduler.failed)]
+        failed = [job.jobid for job in single_jobs(self._workflow.scheduler.failed)]
         if failed and not self._is_child:
             logger.error(self._log.failures.summary(failed))
 
@@ -381,7 +382,7 @@ class SnakemakeRun:
         """Run with the progress display instead of Snakemake's output, then print the results."""
         self._terminal = terminal = Terminal(
             Console(stderr=True),
-            lambda: {job.jobid for job in _single_jobs(self._workflow.scheduler.running)},
+            lambda: {job.jobid for job in single_jobs(self._workflow.scheduler.running)},
             self._log.failures.last_reason,
         )
         self._log.show_with(terminal)
@@ -440,7 +441,3 @@ def check_outputs(jobs: Iterable[Snakemake]) -> None:
             record = Path(".snakemake/incomplete", urlsafe_b64encode(output.encode()).decode())
             for path in (output, record, *job.log, job.benchmark or output):
                 check_path_length(Path(path))
-
-
-def _single_jobs(jobs: Iterable[Snakemake]) -> list[Snakemake]:
-    return [one for job in list(jobs) for one in (job.jobs if job.is_group() else [job])]

@@ -176,6 +176,21 @@ def test_long_work_is_asked_about_and_kept(finished):
     assert not former.exists()
 
 
+def test_a_training_that_is_planned_after_the_comparison_is_reused(tmp_path):
+    project = Clips(tmp_path / "work", random.Random(0))
+    project.create()
+    target = {"preset": "smoke", "compare": ["random"], "splits": ["split1"], "final_labels": "all"}
+    project.configure(datasets={"mine": {"root": "mine"}}, targets={"mine": target})
+    project.command = "make", "results/mine_model/config.json", "--cores", "2"
+    project.trainings = (FINETUNED.replace("motionfit", "random"),)
+    project.make()
+    assert len(project.files(*project.trainings)) == 2
+
+    project.command += ("--forcerun", "decode_frames", "--quiet")
+    with repeating_only(project):
+        project.make()
+
+
 def test_only_the_forced_training_is_repeated(finished):
     project = finished(Table5)
     steps = project.files(STUDENT)[0].with_name("steps.csv")

@@ -139,12 +139,12 @@ class PretrainArguments(TrainingArguments, kw_only=True):
         paths = self.watched_manifest, *self.watched_index, *self.watched_frames
         return all(path and path.exists() for path in paths)
 
-    def inputs(self) -> list[Path]:
-        """Leave out the monitor's files, so that a training resumes with another monitor."""
+    def paths(self) -> list[Path]:
+        """Leave out the monitor's files, which may be missing or change before a resume."""
         # Legacy (0.10): a monitor in the recipe is part of the training's identity.
         if not self.watched_manifest or (self.recipe.neighbour_score and self.has_monitor_files()):
-            return super().inputs()
-        return replace(self, watched_manifest=None, watched_index=(), watched_frames=()).inputs()
+            return super().paths()
+        return replace(self, watched_manifest=None, watched_index=(), watched_frames=()).paths()
 
 
 @dataclass(frozen=True)

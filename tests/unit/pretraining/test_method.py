@@ -1,11 +1,13 @@
 import math
 from types import SimpleNamespace
 
+import msgspec
 import pytest
 import torch
 
 from pipelines.clips.clip_dataset import ViewDataset
 from pipelines.data.labelled_videos import read_labelled_videos
+from pipelines.io.command import read_arguments
 from pipelines.models.heads import build_classifier
 from pipelines.models.weights import load_stored_model
 from pipelines.pretraining import pretrain_clip_order
@@ -96,6 +98,18 @@ def test_training_videos_alone_vote_and_ask_by_the_means_of_their_clips(tiny_dat
     score = knn_monitor(arguments)["neighbour_top1"]
 
     assert score(Classification(model.train(), "rgb")) == neighbour_top1(*expected)
+
+
+def test_the_command_starts_without_the_monitors_frames(pretrain, tmp_path, monkeypatch):
+    given, file = [], tmp_path / "settings.json"
+    monkeypatch.setattr(pretrain_clip_order, "pretrain", lambda args, build: given.append(args))
+    pretrain(pretrain_clip_order, {"gap": 1})
+    file.write_bytes(msgspec.json.encode(given[0], enc_hook=str))
+    monitor = "--watched-manifest", str(file), "--watched-frames", str(tmp_path / "deleted.h5")
+
+    args = read_arguments(type(given[0]), [str(file), *monitor])
+
+    assert knn_monitor(args) == {}
 
 
 def test_it_stands_in_the_history_and_changes_no_weight(train):

@@ -19,7 +19,7 @@ def _digest(path: Path) -> str:
     if path.suffix == ".parquet":
         with suppress(ContractError):  # The command that reads a damaged table explains it.
             return table_digest(path)
-    if path.suffix == ".h5" and digest_path(path).is_file():
+    if path.match("shard-*.h5") and digest_path(path).is_file():
         # Hashing a shard's gigabytes would keep a GPU waiting, and its own inputs determine it.
         return digest_path(path).read_text("utf-8") + sampled_digest(path)
     return file_digest(path)

@@ -95,11 +95,28 @@ def review_tracks(
     if not names or not {*names} <= {*survey.header.skeleton.names}:
         return TrackReview()  # The centroid of any track is always there.
     by_animal = survey.visibility(steps.landmarks)
+    visibility = by_animal if is_each else {"": pooled_visibility(by_animal, ())}
+    remarks, unusable = _check_visibility(visibility, names, training)
+    if stuck := _stuck_keypoints(survey, steps.landmarks):
+        remarks.append(describe_stuck(stuck))
+    elif training and not unusable:
+        remarks += _differences(survey, steps, training)
+    if training:
+        remarks += _on_noise(survey, steps, training)
+    remarks += describe_false_poses(survey, video, steps)
+    has_usable = is_each and len(unusable) < len(by_animal)
+    return TrackReview([f"{tracks}: {text}" for text in remarks], unusable, has_usable)
+
+
+def _check_visibility(
+    visibility: Mapping[str, Mapping[str, float]],
+    names: Sequence[str],
+    training: TrainingTracks | None,
+) -> tuple[list[str], dict[str, str]]:
+    """Return warnings of rarely detected keypoints, and `TrackReview.unusable`."""
     usual = dict(zip(names, training.visibility if training else np.ones(len(names)), strict=True))
     remarks, unusable = [], {}
-    for subject, shares in (
-        by_animal.items() if is_each else [("", pooled_visibility(by_animal, ()))]
-    ):
+    for subject, shares in visibility.items():
         whose = f" of {subject}" if subject else ""
         rare = [name for name in names if shares.get(name, 1) < LOW_VISIBILITY * usual[name]]
         if training and (unseen := [name for name in rare if shares[name] < MIN_VISIBILITY]):
@@ -111,21 +128,15 @@ def review_tracks(
         elif rare:
             seen = ", ".join(f"{name} {100 * shares[name]:.0f} %" for name in rare)
             remarks.append(
-                f"{tracks}: keypoints{whose} are detected in few frames ({seen}); events that "
-                "depend on them may be missed"
+                f"keypoints{whose} are detected in few frames ({seen}); events that depend on them "
+                "may be missed"
             )
-    if static := [
-        name
-        for name, is_static in survey.static_keypoints().items()
-        if is_static and name not in steps.landmarks
-    ]:
-        remarks.append(f"{tracks}: {describe_stuck(static)}")
-    elif training and not unusable:
-        remarks += (f"{tracks}: {text}" for text in _differences(survey, steps, training))
-    if training:
-        remarks += (f"{tracks}: {text}" for text in _on_noise(survey, steps, training))
-    remarks += (f"{tracks}: {text}" for text in describe_false_poses(survey, video, steps))
-    return TrackReview(remarks, unusable, is_each and len(unusable) < len(by_animal))
+    return remarks, unusable
+
+
+def _stuck_keypoints(survey: Survey, landmarks: Sequence[str]) -> list[str]:
+    is_static = survey.static_keypoints()
+    return [name for name in is_static if is_static[name] and name not in landmarks]
 
 
 def _on_noise(survey: Survey, steps: StepSettings, training: TrainingTracks) -> Iterator[str]:

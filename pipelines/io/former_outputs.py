@@ -79,7 +79,7 @@ class FormerOutputs:
     def find(self, digest: str) -> Path | None:
         """Return the latest whole version that was made from inputs with this digest."""
         for version in reversed(self.versions()):
-            files = [DIGEST, *(output.relative_to(self._base) for output in self._outputs)]
+            files = [Path(DIGEST), *(output.relative_to(self._base) for output in self._outputs)]
             is_whole = all((version / file).is_file() for file in files)
             if is_whole and (version / DIGEST).read_text("utf-8") == digest:
                 return version

@@ -19,7 +19,7 @@ from pipelines.settings.sections import as_yaml, canonical
 # For repeated work that took less than this, only changed settings are worth a message.
 LEAST_SECONDS = 600.0
 SECONDS_TO_ASK = 3600.0
-FREEZE = "add --rerun-triggers mtime input"
+FREEZE = "add --rerun-triggers mtime input to `snakemake` or `motion make`"
 MAX_KEYS, MAX_VALUES, MAX_VALUE_LENGTH = 24, 4, 80
 # `learn_classifiers` derives these from its list of datasets; no user sets them.
 DERIVED_KEYS = ("runs.source", "overlap_settings")

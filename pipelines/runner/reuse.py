@@ -102,7 +102,7 @@ def run_training(run: RunJob, rule: Snakemake, job: JobVariables) -> None:
 
 
 def _input_digest(job: JobVariables) -> str:
-    paths = []
+    paths: list[str] = []
     for name, files in job["input"].items():
         if name not in UNREAD_INPUTS:
             paths += [files] if isinstance(files, str) else files

@@ -23,8 +23,10 @@ class Validation(msgspec.Struct, frozen=True):
         """Return the independent units. Subjects in `cells` replace the names of the tracks."""
         named = {video for video, column, _ in cells if column == SUBJECT}
         cells = [*cells]
+        # In training, a recording's group defaults to its name.
+        stated_groups = {pair.group for pair in self.pairs if pair.group != pair.video}
         for pair in self.pairs:
-            if pair.group != pair.video:  # In training, a recording's group defaults to its name.
+            if pair.group in stated_groups:
                 cells.append((pair.video, GROUP, pair.group))
             if pair.video not in named:
                 subjects = {pair.subject, *(event.subject for event in pair.first)}

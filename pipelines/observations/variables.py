@@ -117,12 +117,17 @@ class VariableTable:
                     )
         return values
 
+    def list_cells(self, video: str) -> Iterator[Cell]:
+        """Yield the variables of all rows that name a recording, also of animals without events."""
+        for _, cells in self._rows[video]:
+            for name, text in _list_values(self._table, cells, is_subject_key=True):
+                yield video, name, text
+
     def look_up_shared(self, video: str) -> dict[str, str]:
         """Return the values on which a recording's rows agree, for events of no animal."""
         values = defaultdict[str, set[str]](set)
-        for _, cells in self._rows[video]:
-            for name, text in _list_values(self._table, cells, is_subject_key=True):
-                values[name].add(text)
+        for _, name, text in self.list_cells(video):
+            values[name].add(text)
         return {name: texts.pop() for name, texts in values.items() if len(texts) == 1}
 
 
@@ -259,6 +264,8 @@ def list_cells(
     """Yield each recording's subjects, groups and variables, for `find_units`."""
     spellings = {name.casefold(): name for name in table.list_levels()} if table else {}
     for recording in recordings:
+        if table:
+            yield from table.list_cells(recording.video)
         stated = recording.list_stated_subjects()
         for subject in sorted(stated) or recording.observed.subjects:
             values = _read_annotated(recording.observations, subject, spellings)

@@ -147,6 +147,25 @@ def test_a_comparison_takes_its_units_from_a_table_of_variables(mice):
         agreement(mice, mice, variables=variables, independent="group")
 
 
+def test_an_animal_without_events_keeps_its_recording_in_its_unit(mice):
+    residents = mice[:10].assign(mouse_id=mice["subject"][:10], subject="resident")
+    events = pd.concat([residents[1:], residents.assign(subject="intruder")])[mice.columns]
+    variables = residents[["video", "subject", "mouse_id"]]
+
+    compared = agreement(events, events, variables=variables, independent="mouse_id")
+
+    assert compared.attrs["totals"][0]["n_independent"] == 3
+
+
+def test_a_group_may_be_named_after_its_first_recording():
+    tested = [
+        tested_recordings.Tested(video, 9, group, [Event(1, 2, "rear")], [], [])
+        for video, group in zip("1234", "1133", strict=True)
+    ]
+
+    assert tested_recordings.units_of(tested).number == 2
+
+
 @pytest.mark.parametrize("track", ["", "track_0"])
 def test_either_side_names_the_animals(mice, track):
     model = mice.assign(subject=track)

@@ -208,6 +208,7 @@ function setBoundary(draft, bout, side) {
 function setStart(draft) {
   const time = roundTime(draft.time);
   const target = findTarget(draft);
+  draft.lastStart = time;
   if (target && time <= roundTime(target.end)) return setBoundary(draft, target, "start");
   const events = draft.isReview && !draft.selected ? listNearEvents(draft) : [];
   const [coming] = events
@@ -223,6 +224,7 @@ function split(draft, entry) {
   const isSelected = entry === draft.selected;
   const halves = [correct(draft, entry, { end: middle }), correct(draft, entry, { start: middle })];
   edit(draft, [entry], halves);
+  draft.lastStart = middle;
   if (isSelected) keepSelected(draft, halves[1]);
 }
 

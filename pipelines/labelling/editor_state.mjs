@@ -63,6 +63,7 @@ export function createState({ isReview, maxDoublings }, recordings, classes) {
     lastEdit: undefined, // {number, removed, added, selected, previous}, for undo
     undone: [], // such edits, for redo
     lastBoundary: undefined, // {bout, side, formerEnd}: the shared boundary that a key has set last
+    lastStart: undefined, // the time at which a key has last started or split a bout
     isStopped: false, // An edit could not be saved.
 
     // What the last transition asks of the page:
@@ -186,9 +187,10 @@ export function findTarget(state) {
   // A neighbour that has followed a bout's end does not take the outline from it.
   const { bout, formerEnd } = state.lastBoundary ?? {};
   if (events.includes(bout) && bout.end <= time && time < formerEnd) return bout;
-  // A key that comes just after an event began was meant for the one before.
+  // A key that comes just after an event began was meant for the one before, unless a key began it.
   const delay = isPlaying(state) ? REACTION_SECONDS * state.speed : 0;
-  return events.filter((event) => roundTime(event.start) <= time - delay).at(-1) ?? events.at(-1);
+  const isNoticed = ({ start }) => start === state.lastStart || roundTime(start) <= time - delay;
+  return events.filter(isNoticed).at(-1) ?? events.at(-1);
 }
 
 // Return whether a class's key changes the selected event, instead of adding one.

@@ -215,6 +215,8 @@ def limit_to_marks(
                 all_marks.append(_read_mark(path, event, row))
             if not is_empty_mark:  # It is no background for training.
                 events.append(event)
+        if not events:  # Its events were deleted, and a list of classes alone observes nothing.
+            return Annotations([])
         observation = observation._replace(events=events)
         return _limit_classes(path, observation, Review(all_marks), classes)
     by_subject = {

@@ -258,6 +258,16 @@ def test_a_late_class_has_zeros_without_marks_only_after_a_yes(is_absent):
     assert bool(night.unobserved) != is_absent
 
 
+def test_a_list_of_classes_gives_no_zeros_once_the_events_are_deleted():
+    write_clip(Path("cam1/night.avi"), "down", 5)
+    TABLE.write_text(f"video,start,end,label\nnight.avi,1,2,dig\n{VIDEO.name},3,4,dig\n")
+
+    post("class", {"name": "eat"})
+    post("edit/<int:index>", {"removed": [DIG], "added": []}, index=0)
+
+    assert time_budget(TABLE)["total"].tolist() == [1]
+
+
 def test_a_typed_class_outlasts_its_events_but_not_a_renaming():
     post("class", {"name": "dig"})
     post("edit/<int:index>", {"removed": [], "added": [DIG]}, index=0)

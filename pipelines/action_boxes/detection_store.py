@@ -82,10 +82,10 @@ def _match_frame(
     """Return the class, score and true-positive flag of a frame's top (box, class) pairs."""
     if not (np.isfinite(frame.boxes).all() and np.isfinite(frame.scores).all()):
         raise ValueError("detected boxes or scores are not finite")
-    has_area = (frame.boxes[:, 2:] > frame.boxes[:, :2]).all(axis=1)
     boxes, scores = frame.boxes, frame.scores
     pairs = np.argsort(-scores, axis=None, kind="stable")[:max_labels]
-    pairs = pairs[has_area[pairs // scores.shape[1]]]  # After the limit, as in the official script.
+    # As in the official script, boxes without area count towards the limit.
+    pairs = pairs[_areas(boxes)[pairs // scores.shape[1]] > 0]
     rows, classes = np.divmod(pairs, frame.scores.shape[1])
     overlaps = intersection_over_union(boxes, frame.true_boxes)
     is_true_positive = np.zeros(len(pairs), dtype=bool)

@@ -199,7 +199,9 @@ def _merge_with_lists(
             "detected, so check that number"
         )
         return replace(merged, remark="\n  ".join(filter(None, [merged.remark, remark])))
-    labels = {by_file[entry.path]: entry.label for entry in entries if entry.path in by_file}
+    labels = {
+        by_file[entry.expected]: entry.label for entry in entries if entry.expected in by_file
+    }
     label_of_number = {line.number: label for line, label in labels.items()}
     has_classes = _has_class_folders(files)
     # Two lists may name one video as ID and as ID_START_END.

@@ -74,7 +74,7 @@ NEVER_READ = (
 # What an evaluation other than fine-tuning ignores.
 IGNORED_BY_ROLE = {
     "retrieval": ("evaluation.clips.horizontal_flip", "evaluation.clips.colour_jitter"),
-    "detections": ("validation.by_group",),
+    "detections": ("validation.by_group", "evaluation.clips.colour_jitter"),
 }
 # The backbones with `models.resnet3d.ResidualBlock`, to which `zero_init_residual` applies.
 RESIDUAL_BACKBONES = ("r3d-", "r2d3d-", "slow-", "modist-", "motion-r50")

@@ -33,7 +33,7 @@ from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.plan.table_rows import find_row, row_config
 from pipelines.settings.load import read_settings
 from pipelines.settings.sections import at_path, leaves, replaced
-from pipelines.settings.usage import Usage
+from pipelines.settings.usage import RGB_KEYS, Usage
 from tests.encoders import write_image_network
 from tests.workflow.workspace import REPOSITORY, Workspace
 
@@ -112,12 +112,12 @@ OTHER_VALUES = {
     "max_tracks": [2], "cost": [1e-3], "vectors": ["fisher"], "model": ["other"], "step": [1],
 }  # fmt: skip
 # These can have an effect, but need not in three steps on a few tiny videos.
-SUBTLE_KEYS = ("validate_every", "num_iterations", "num_restarts")
-# Tables apply the first to the stored detections. The SVM reads the others only for a report.
+SUBTLE_KEYS = ("validate_every", "num_iterations", "num_restarts", "features.batch_size")
 READ_ELSEWHERE = {
-    ("detection", "evaluation.detection.max_labels_per_frame"),
-    ("idt_svm", "validation.fraction"),
-    ("idt_svm", "validation.by_group"),
+    ("detection", "evaluation.detection.max_labels_per_frame"),  # by the table
+    *(("idt_svm", f"validation.{key}") for key in ("fraction", "by_group")),  # for a report
+    # The flow teacher ignores these, but the other stages inherit them.
+    *((row, f"clips.{key}") for row in ("mars", "motionfit") for key in RGB_KEYS),
 }
 
 
@@ -174,6 +174,9 @@ def effect_of(places):
     outcome = None
     for job, path in places:
         stage = Stage.read(job.settings)
+        is_on_flow = "flow" in (*stage.made_from, stage.settings.get("modality"))
+        if is_on_flow and path.endswith(("crop_scales", "resized_crop")):
+            continue  # Planning refuses to resize flow.
         before = output_digest(job, stage.text())
         for value in other_values(path, at_path(stage.settings, path)):
             stage.settings = replaced(stage.settings, path, value)

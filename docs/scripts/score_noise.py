@@ -1,4 +1,4 @@
-"""Measure how a tracker's noise changes detected totals, and print that table of docs/animals.md.
+"""Measure how a tracker's noise changes detected totals, for docs/results_recordings.md.
 
     python -m docs.scripts.score_noise       # from docs/scores/noise.csv
     python -m docs.scripts.score_noise mice  # after `motion train mice`: repeats its folds

@@ -1,4 +1,4 @@
-"""Compare detectors of poses with gradient boosting, and print the table of docs/animals.md.
+"""Compare detectors of poses with gradient boosting, for docs/results_recordings.md.
 
     python -m docs.scripts.score_poses                  # from docs/scores/poses.csv
     python -m docs.scripts.score_poses mice             # after `motion train mice`: its scores

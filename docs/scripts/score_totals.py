@@ -1,4 +1,4 @@
-"""Print the tables of docs/totals.md from each animal's totals in docs/scores/totals.csv.
+"""Print a table of docs/results_recordings.md from each animal's totals in docs/scores/totals.csv.
 
     python -m docs.scripts.score_totals
     python -m docs.scripts.score_totals results/mice_model AllLabDataOFT_final.csv

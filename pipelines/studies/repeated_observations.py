@@ -1,7 +1,8 @@
 """Combine several observations of one video, so that no time is counted twice.
 
-The rules are in docs/marks.md. Labels by frame and detections state which subjects and behaviours
-they cover. For the others, that is inferred from their events, including those in other chapters.
+The rules are in docs/study_rules.md. Labels by frame and detections state which subjects and
+behaviours they cover. For the others, that is inferred from their events, including those in other
+chapters.
 """
 
 from collections.abc import Sequence

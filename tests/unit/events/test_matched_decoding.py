@@ -229,6 +229,5 @@ def test_no_total_is_reliable_if_the_features_are_noise(monkeypatch):
 
 
 def test_the_manual_follows_from_the_published_scores():
-    assert score_poses.format_table() in (score_poses.SCORES.parents[1] / "animals.md").read_text(
-        "utf-8"
-    )
+    manual = (score_poses.SCORES.parents[1] / "results_recordings.md").read_text("utf-8")
+    assert score_poses.format_table() in manual

@@ -88,5 +88,5 @@ def test_only_a_detector_with_noisy_copies_finds_the_rest_in_noisy_tracks():
 
 
 def test_the_manual_follows_from_the_published_scores():
-    manual = (score_noise.SCORES.parents[1] / "animals.md").read_text("utf-8")
+    manual = (score_noise.SCORES.parents[1] / "results_recordings.md").read_text("utf-8")
     assert score_noise.format_table() in manual

@@ -53,7 +53,8 @@ def test_the_iccs_of_three_raters_equal_pingouins():
 
 
 def test_the_manual_follows_from_the_published_totals():
-    assert score_totals.format_table() in (score_totals.SCORES.parents[1] / "totals.md").read_text()
+    manual = (score_totals.SCORES.parents[1] / "results_recordings.md").read_text("utf-8")
+    assert score_totals.format_table() in manual
 
 
 def test_bias_and_limits_are_those_of_the_differences():

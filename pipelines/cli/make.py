@@ -49,7 +49,7 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
         "options",
         nargs=argparse.REMAINDER,
         help="--configfile, --config and --workflow-profile, as for `motion make`",
-    ).required = False
+    )
 
 
 def _settings(args: argparse.Namespace) -> None:

@@ -86,7 +86,9 @@ def pairs_at(
 ) -> Iterator[Pair[Content]]:
     """Pair the frame shown at each ascending time with the one nearest to `gap_seconds` after it.
 
-    The last frame is paired with itself.
+    The weight scales the frames' difference to that of `gap_seconds`: it is 0.5 if they are twice
+    as far apart, and above 1, which extrapolates, if they are closer. It is clipped to
+    [`MIN_WEIGHT`, `MAX_WEIGHT`]. The last frame is paired with itself.
     """
     upcoming = without_repeats(frames)
     window: deque[Frame[Content]] = deque()
@@ -104,6 +106,7 @@ def pairs_at(
         first, *later = window
         errors = [abs(one.seconds - first.seconds - gap_seconds) for one in later]
         second = later[errors.index(min(errors))] if later else first
+        # Limiting the divisor also avoids a division by zero at the last frame.
         weight = gap_seconds / max(second.seconds - first.seconds, gap_seconds / MAX_WEIGHT)
         yield Pair(first, second, max(weight, MIN_WEIGHT))
 

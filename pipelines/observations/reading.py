@@ -119,7 +119,7 @@ def _measure_durations(
                 durations[name] = duration
                 continue
             hint = did_you_mean(Path(name).name, (Path(video).name for video in source.videos))
-            remedy = "Correct it"
+            remedy = "Correct its name"
             if name == recording_name(recording.files[0]):
                 remedy = f"Name {recording.files[0]} after its video"
             problem = f"it was not found{hint}. {remedy}, or give its folder in {option('videos')}"

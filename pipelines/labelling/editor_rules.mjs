@@ -214,6 +214,12 @@ function setStart(draft) {
   const [coming] = events
     .filter(({ end }) => end >= time)
     .sort((first, second) => first.start - second.start);
+  if (coming && roundTime(coming.start) <= time) {
+    // It is running, but another has the outline: either could be meant.
+    pause(draft);
+    keepSelected(draft, coming);
+    return notify(draft, `Nothing changed. ⇧I again starts ${describe(draft, coming)} here.`);
+  }
   const entry = coming ?? target;
   if (entry) setBoundary(draft, entry, "start");
 }

@@ -156,9 +156,9 @@ class Observation(NamedTuple):
 
     @property
     def stated_subjects(self) -> set[str]:
-        """The names that have events, or that the file lists."""
+        """The names that have events in any chapter, or that the file lists."""
         listed_subjects = () if self.has_guessed_subjects else self.subjects
-        return self.coded_subjects.union(listed_subjects) - {""}
+        return self.session_subjects.union(listed_subjects) - {""}
 
     @property
     def session_subjects(self) -> set[str]:

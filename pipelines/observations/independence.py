@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Mapping
 from itertools import chain
 from typing import NamedTuple
 
+from pipelines.annotations.variable_columns import is_missing_value
 from pipelines.io.errors import ConfigError, listed, option
 
 VIDEO, SUBJECT, GROUP = "video", "subject", "group"
@@ -21,6 +22,7 @@ class Units(NamedTuple):
     by_video: Mapping[str, str]  # A unit is named after its first video.
     column: str = VIDEO
     alternatives: Mapping[str, int] = {}  # if the column was assumed: those with another number
+    placeholders: tuple[str, ...] = ()  # the column's texts that were read as no value, such as NA
 
     @property
     def number(self) -> int:
@@ -30,14 +32,20 @@ class Units(NamedTuple):
         return f"The independent unit was the {self.kind} (n = {self.number})."
 
     def describe_assumption(self) -> str:
-        """Return "" if the user chose the column, or if the choice makes no difference."""
-        if not self.alternatives:
-            return ""
-        others = ", ".join(f"{name} gives {number}" for name, number in self.alternatives.items())
-        return (
-            f"Assumed {count_units(self.number, 'independent unit')}, by {self.column}; {others}. "
-            f"Choose the column with {option('independent')}."
-        )
+        """Name the guesses on which the number rests; return "" if there are none."""
+        notes = []
+        if self.alternatives:
+            others = ", ".join(f"{name} gives {n}" for name, n in self.alternatives.items())
+            notes.append(
+                f"Assumed {count_units(self.number, 'independent unit')}, by {self.column}; "
+                f"{others}. Choose the column with {option('independent')}."
+            )
+        if self.placeholders:
+            notes.append(
+                f"{listed(self.placeholders)} in {self.column} is read as a missing value, and "
+                "joins no recordings. If it is a name, choose another."
+            )
+        return " ".join(notes)
 
 
 def find_units(videos: Iterable[str], cells: Iterable[Cell], independent: str = "") -> Units:
@@ -92,7 +100,7 @@ def _index_columns(cells: Iterable[Cell]) -> dict[str, Column]:
 
 
 def _choose_default(columns: Mapping[str, Column]) -> str:
-    if GROUP in columns:
+    if _count_components(columns.get(GROUP, {})):
         return GROUP
     if _count_components(columns.get(SUBJECT, {})) > 1:
         return SUBJECT
@@ -101,13 +109,19 @@ def _choose_default(columns: Mapping[str, Column]) -> str:
 
 def _make_units(videos: Collection[str], name: str, column: Column) -> Units:
     by_video = {video: video for video in sorted(videos)} | _join(column)
-    units = Units(name, by_video, name)
+    placeholders = tuple(sorted(filter(_is_placeholder, column)))
+    units = Units(name, by_video, name, placeholders=placeholders)
     if units.number == len(videos):
         return units._replace(kind="recording")
     if name == SUBJECT:
-        are_alone = _count_components(column) == len(column)
+        are_alone = _count_components(column) == len(column) - len(placeholders)
         return units._replace(kind="animal" if are_alone else "group")
     return units
+
+
+def _is_placeholder(value: str) -> bool:
+    """R writes NA. Elsewhere that stays a value, since it may be a level such as noradrenaline."""
+    return value == "NA" or is_missing_value(value)
 
 
 def _count_components(column: Column) -> int:
@@ -116,9 +130,10 @@ def _count_components(column: Column) -> int:
 
 def _join(column: Column) -> dict[str, str]:
     """Map the videos that have a value to the first of their connected component."""
+    links = [videos for value, videos in column.items() if not _is_placeholder(value)]
     # SciPy's DisjointSet would add a second of imports to each search and budget.
-    components = {video: frozenset([video]) for video in chain(*column.values())}
-    for linked in column.values():
+    components = {video: frozenset([video]) for video in chain(*links)}
+    for linked in links:
         merged = frozenset(chain(*{components[video] for video in linked}))
         components.update(dict.fromkeys(merged, merged))
     units = sorted(map(sorted, {*components.values()}))

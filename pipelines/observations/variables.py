@@ -207,9 +207,9 @@ def collect_variables(
                 animals.append((video, subject))
                 if table and not of_table:
                     unlisted.append(name_animal(video, subject))
-            for name, value in (
-                _read_annotated(recording.observations, subject, spellings) | of_table
-            ).items():
+            for name, texts in _read_annotated(recording.observations, subject, spellings).items():
+                variables[name][video, subject] = _SEPARATOR.join(sorted(texts))
+            for name, value in of_table.items():
                 variables[name][video, subject] = value
     if unlisted:
         log.warning(f"The table in {option('variables')} has no row for {listed(unlisted, 5)}")
@@ -269,19 +269,19 @@ def list_cells(
         stated = recording.list_stated_subjects()
         for subject in sorted(stated) or recording.observed.subjects:
             values = _read_annotated(recording.observations, subject, spellings)
-            values |= _look_up(table, recording, subject)
+            values |= {name: {text} for name, text in _look_up(table, recording, subject).items()}
             if subject in stated:
-                values[SUBJECT] = subject
+                values[SUBJECT] = {subject}
             elif table:
-                values[SUBJECT] = values.get(table.subject_variable, "")
-            for name, text in values.items():
-                yield from ((recording.video, name, value) for value in text.split(_SEPARATOR))
+                values[SUBJECT] = values.get(table.subject_variable, set())
+            for name, texts in values.items():
+                yield from ((recording.video, name, text) for text in texts)
 
 
 def _read_annotated(
     observations: Sequence[Observation], subject: str, spellings: dict[str, str]
-) -> dict[str, str]:
-    """Return a subject's variables. Trials in one video share a row, which lists their values.
+) -> dict[str, set[str]]:
+    """Return a subject's variables, with the values of all its trials in one video.
 
     `spellings` maps case-folded names to those in the result, and gains the new ones.
     """
@@ -293,4 +293,4 @@ def _read_annotated(
         by_subject = observation.variables
         for name, value in {**by_subject.get("", {}), **by_subject.get(subject, {})}.items():
             values[spellings.setdefault(name.casefold(), name)].add(value)
-    return {name: _SEPARATOR.join(sorted(texts)) for name, texts in values.items()}
+    return dict(values)

@@ -1,5 +1,6 @@
 """A study's independent units, as verdicts, intervals and plots count them."""
 
+import json
 import re
 from pathlib import Path
 
@@ -155,6 +156,55 @@ def test_an_animal_without_events_keeps_its_recording_in_its_unit(mice):
     compared = agreement(events, events, variables=variables, independent="mouse_id")
 
     assert compared.attrs["totals"][0]["n_independent"] == 3
+
+
+@pytest.mark.parametrize("missing", ["NA", "N/A"])
+@pytest.mark.parametrize(("column", "independent"), [("id", "id"), ("group", ""), ("subject", "")])
+def test_a_missing_value_joins_no_recordings(missing, column, independent):
+    values = zip("12345", ["a", "a", "b", missing, missing], strict=True)
+
+    units = find_units("12345", [(video, column, value) for video, value in values], independent)
+
+    assert units.number == 4
+    assert f"{missing} in {column}" in units.describe_assumption()
+
+
+def test_a_comparison_names_a_missing_value_of_the_chosen_column(mice):
+    (note,) = agreement(mice, mice.assign(litter="NA"), independent="litter").attrs["notes"]
+
+    assert "NA in litter" in note
+
+
+def test_a_group_without_values_is_not_the_default(mice):
+    assert count_units(mice, mice.assign(group="NA"))["groom", "total"] == 3
+
+
+def test_a_value_is_not_split(mice):
+    grouped = mice.assign(group="room 1 | " + mice["subject"])
+
+    assert count_units(mice, grouped)["groom", "total"] == 3
+
+
+def test_a_chapter_without_events_belongs_to_the_animal_of_its_observation(tmp_path):
+    observations = {}
+    for mouse in "ab":
+        lengths = {f"{mouse}1.avi": 1, f"{mouse}2.avi": 1}
+        for name in lengths:
+            write_clip(tmp_path / name, "down")
+        observations[mouse] = {
+            "type": "MEDIA",
+            "file": {"1": [*lengths]},
+            "media_info": {"length": lengths},
+            "events": [[time, mouse, "groom", "", ""] for time in (0.2, 0.5)],
+        }
+    ethogram = {"0": {"code": "groom", "type": "State event"}}
+    project = json.dumps({"behaviors_conf": ethogram, "observations": observations})
+    first, second = tmp_path / "first.boris", tmp_path / "second.boris"
+    first.write_text(project)
+    assert count_in_training(tmp_path, "subject") == 2
+
+    second.write_text(project)
+    assert agreement(first, second, independent="subject").attrs["totals"][0]["n_independent"] == 2
 
 
 def test_a_group_may_be_named_after_its_first_recording():

@@ -13,6 +13,7 @@ from pipelines.settings.layers import (
     values_of,
     with_weights,
 )
+from pipelines.settings.legacy_schedule import inherited_steps
 from pipelines.settings.relative import absolute, is_exchange, is_scaling
 from pipelines.settings.sections import Section, is_known, leaves, merged, nested, without
 
@@ -29,7 +30,9 @@ class Resolved(NamedTuple):
             return self
         values = with_weights(self.values, tree)
         tree = spread(values, tree)
-        origins = merged(self.origins, tree)
+        steps = inherited_steps(self.origins, tree)
+        values = merged(values, values_of(steps))
+        origins = merged(merged(self.origins, steps), tree)
         return Resolved(
             overridden(values, values_of(tree)), origins, merged(self.edits, edits_in(tree))
         )

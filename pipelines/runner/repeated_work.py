@@ -21,8 +21,8 @@ LEAST_SECONDS = 600.0
 SECONDS_TO_ASK = 3600.0
 FREEZE = "add --rerun-triggers mtime input to `snakemake` or `motion make`"
 MAX_KEYS, MAX_VALUES, MAX_VALUE_LENGTH = 24, 4, 80
-# `learn_classifiers` derives these from its list of datasets; no user sets them.
-DERIVED_KEYS = ("runs.source", "overlap_settings")
+# `learn_classifiers` and `detect_actions` derive these from their datasets; no user sets them.
+DERIVED_KEYS = ("runs.source", "overlap_settings", "entry")
 
 
 def describe_repeated_work(

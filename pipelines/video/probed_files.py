@@ -138,8 +138,9 @@ def check_skipped_share(
     )
     paths = dict.fromkeys(str(tables[row]) for row in examples if row in tables)
     advice = advice or (
-        "Repair or add these videos, or raise the limit. If a repaired file has the same size as "
-        f"before, also delete {', '.join(paths) or 'its shard in results/data/DATASET/probed'}"
+        "Repair or add these videos, or raise the limit, which keeps finished work. If a repaired "
+        "file has the same size as before, "
+        f"also delete {', '.join(paths) or 'its shard in results/data/DATASET/probed'}"
     )
     raise TooManySkippedError(
         f"{len(skipped)} of {total} videos cannot be used ({counts}), more than "

@@ -105,7 +105,8 @@ class PartDataset(Dataset[Part]):
         if index not in self._buffers or len(self._buffers[index]) < num_bytes:
             self._buffers[index] = new_buffer = _shared_buffer(num_bytes)
         for name, layout in layouts.items():
-            np.stack([item[name].numpy() for item in items], out=layout.view(self._buffers[index]))
+            arrays = [item[name].numpy() for item in items]
+            np.stack(arrays, out=layout.view(self._buffers[index]), casting="no")
         others = [{name: item[name] for name in item if name not in layouts} for item in items]
         return Part(batch_size, (os.getpid(), index), new_buffer, layouts, others)
 
@@ -121,6 +122,12 @@ def _load_in_parts(
     for part in _parts(dataset, iter(batches), num_workers):
         if part.new_buffer is not None:
             buffers[part.buffer_id] = part.new_buffer
+        # NumPy would broadcast or cast a tensor that differs, and leave a missing one undefined.
+        found = {name: (layout.shape[1:], layout.dtype) for name, layout in part.layouts.items()}
+        if not others:
+            expected = found
+        if found != expected:
+            raise ValueError(f"expected the tensors {expected} in a whole batch, found {found}")
         for name, layout in part.layouts.items():
             values = layout.view(buffers[part.buffer_id])
             if name not in tensors:

@@ -42,6 +42,15 @@ def test_items_may_outgrow_their_buffers():
     assert not [*loader.load_items([], 2)]
 
 
+@pytest.mark.parametrize("other", [{"x": torch.ones(1)}, {"x": torch.ones(3).double()}, {}])
+def test_parts_with_different_tensors_are_refused(monkeypatch, other):
+    dataset = loader.PartDataset([{"x": torch.ones(3)}, other])
+    monkeypatch.setattr(loader, "_parts", lambda *_: [dataset[[0], 2], dataset[[1], 2]])
+
+    with pytest.raises(ValueError, match="whole batch"):
+        next(loader.load_batches([], [[0, 1]], num_workers=1))
+
+
 class TooLarge:
     """A limit on the size of the worker's files stands in for a full /dev/shm."""
 

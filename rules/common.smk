@@ -113,13 +113,14 @@ def memory(mem_mb, processes=1, vectors_mb=lambda wildcards: 0, has_loader=False
     `vectors_mb` is what each process needs in addition to `mem_mb`.
     """
 
-    def total_mb(wildcards, threads, attempt):
+    def total_mb(wildcards, threads, attempt, rulename):
         loader_mb = num_workers = 0
         if has_loader:
             num_workers = count_workers(COMPUTE, threads, processes)
             loader_mb = loader_memory.of_stage(plan, wildcards.get("stage")).total_mb(num_workers)
         first_mb = processes * (mem_mb + loader_mb + vectors_mb(wildcards))
-        return max(first_mb, min(first_mb * attempt, session.cores.max_retry_mb(num_workers)))
+        limit_mb = session.cores.max_retry_mb(rulename, num_workers)
+        return max(first_mb, min(first_mb * attempt, limit_mb))
 
     return total_mb
 
@@ -130,9 +131,11 @@ def growing(mem_mb, runtime, gpus=0, **more):
     # That of compute.gpu_resources, which is None for a job without a GPU, such as TV-L1's.
     gpu_job_mb = resources.pop("mem_mb", lambda wildcards: None)
 
-    def total_mb(wildcards, threads, attempt):
+    def total_mb(wildcards, threads, attempt, rulename):
         configured_mb = gpu_job_mb(wildcards)
-        return default_mb(wildcards, threads, attempt) if configured_mb is None else configured_mb
+        if configured_mb is None:
+            return default_mb(wildcards, threads, attempt, rulename)
+        return configured_mb
 
     return {"mem_mb": total_mb, **resources}
 

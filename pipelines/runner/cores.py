@@ -104,32 +104,33 @@ class Cores:
         `workers` returns how many a process wants, given its share of the memory.
         """
 
-        def count(wildcards: Wildcards) -> int:
+        def count(wildcards: Wildcards, rulename: str = "") -> int:
             has_gpu, wanted = bool(gpus(wildcards)), DEFAULT_WORKERS
             if self._workflow.remote_exec and JOB_CORES in os.environ:
                 wanted = int(os.environ[JOB_CORES])
             elif self.num_gpus or self.is_for_cluster_gpus():
-                wanted = workers(wildcards, MEMORY_SHARE * self._memory_mb_per_process())
-            cores = self._per_process(self._is_reserving, wanted, has_gpu, num_processes)
+                share_mb = self._memory_mb_per_process(rulename, num_processes)
+                wanted = workers(wildcards, MEMORY_SHARE * share_mb)
+            cores = self._per_process(self._is_reserving, wanted, has_gpu, num_processes, rulename)
             return num_processes * cores
 
         return count
 
-    def _memory_mb_per_process(self) -> float:
+    def _memory_mb_per_process(self, rule: str, num_processes: int) -> float:
         if not self._is_local:
-            return self._cluster.memory_mb_per_gpu()
+            return self._cluster.memory_mb_per_gpu(rule, num_processes)
         total_mb, resources = memory_mb(), self._workflow.global_resources
         if "mem_mb" in resources:
             total_mb = min(total_mb, resources["mem_mb"].value)
         return total_mb / self._num_slots()
 
-    def max_retry_mb(self, num_workers: int) -> float:
+    def max_retry_mb(self, rule: str, num_workers: int) -> float:
         """Return the memory up to which a job's request may grow.
 
         Workers beyond the default may fill a node, which would refuse twice their memory.
         """
         if self._compute["num_workers"] is None and num_workers > DEFAULT_WORKERS:
-            return self._cluster.memory_mb_per_gpu_node()
+            return self._cluster.memory_mb_per_gpu_node(rule)
         return math.inf
 
     def _per_process(
@@ -138,6 +139,7 @@ class Cores:
         wanted_workers: int = DEFAULT_WORKERS,
         has_gpu: bool = True,
         num_processes: int = 1,
+        rule: str = "",
     ) -> int:
         num_threads, num_workers = self._compute["num_threads"], self._compute["num_workers"]
         if num_workers is not None:
@@ -152,7 +154,7 @@ class Cores:
             # Inside a job, `srun` is refused if it asks for more than the job has.
             available = int(os.environ.get(JOB_CORES, self.num_cores)) // num_processes
         else:
-            available = self._cluster.cores_per_process(has_gpu)
+            available = self._cluster.cores_per_process(rule, has_gpu)
         return int(max(num_threads, min(available, num_threads + wanted_workers)))
 
     def _num_slots(self) -> int:

@@ -121,8 +121,7 @@ class Cluster:
             if gpu_runtime is not None and count(wildcards):
                 return gpu_runtime
             # Above its partition's limit, a job would be refused or would never start.
-            named = self._workflow.get_rule(rulename).resources.get("slurm_partition").raw
-            partitions = self._listed(named or (self._gpu if count(wildcards) else self._cpu))
+            partitions = self._partitions_of(rulename, has_gpu=bool(count(wildcards)))
             return int(min([minutes, *(partition.max_minutes for partition in partitions)]))
 
         def if_gpu(value: object, otherwise: object) -> Callable[[Wildcards], object]:
@@ -152,22 +151,37 @@ class Cluster:
         # With `mpi`, the plugin starts a job once, and leaves `srun` to it.
         return resources | {"mpi": "srun", "tasks": num_nodes, "tasks_per_gpu": 0}
 
-    def cores_per_process(self, has_gpu: bool) -> float:
+    def cores_per_process(self, rule: str, has_gpu: bool) -> float:
         """Return the most cores that a process should ask for; infinity if that is unknown."""
-        partitions = self._listed(self._gpu if has_gpu else self._cpu)
+        partitions = self._partitions_of(rule, has_gpu)
         limits = [partition.cores_per_node for partition in partitions]
         if has_gpu:
             limits += [partition.cores_per_gpu for partition in partitions]
         return min(limits, default=math.inf)
 
-    def memory_mb_per_gpu(self) -> float:
-        """Return one GPU's share of a node's memory; 0 if that is unknown."""
-        shares = [partition.memory_mb_per_gpu for partition in self._listed(self._gpu)]
-        return min(filter(math.isfinite, shares), default=0)
+    def memory_mb_per_gpu(self, rule: str, num_gpus: int) -> float:
+        """Return one GPU's share of a node's memory, or of the user's `mem_mb`; 0 if unknown."""
+        shares = [partition.memory_mb_per_gpu for partition in self._partitions_of(rule)]
+        share = min(filter(math.isfinite, shares), default=0)
+        configured_mb = str(self._configured(rule, "mem_mb"))
+        if configured_mb.isdecimal() and int(configured_mb):  # 0 asks for the whole node's.
+            return min(share, int(configured_mb) / num_gpus)
+        return share
 
-    def memory_mb_per_gpu_node(self) -> float:
-        sizes = [partition.memory_mb_per_gpu_node for partition in self._listed(self._gpu)]
+    def memory_mb_per_gpu_node(self, rule: str) -> float:
+        sizes = [partition.memory_mb_per_gpu_node for partition in self._partitions_of(rule)]
         return min(sizes, default=math.inf)
+
+    def _configured(self, rule: str, resource: str, has_gpu: bool = True) -> object:
+        """Return the user's value of a resource, or None. The rule "" stands for any."""
+        value = self._workflow.get_rule(rule).resources.get(resource).raw if rule else None
+        if value is None and has_gpu:
+            return self._compute["gpu_resources"].get(resource)
+        return value
+
+    def _partitions_of(self, rule: str, has_gpu: bool = True) -> list[Partition]:
+        default = self._gpu if has_gpu else self._cpu
+        return self._listed(self._configured(rule, "slurm_partition", has_gpu) or default)
 
     def _listed(self, names: object) -> list[Partition]:
         parts = str(names).strip("'\"").split(",")

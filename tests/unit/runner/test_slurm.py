@@ -90,7 +90,28 @@ def test_a_process_asks_for_at_most_its_share_of_a_node(submit, monkeypatch, has
     cluster = slurm.Cluster(None, as_plain(ComputeConfig()))
     cluster.connect(SimpleNamespace(partition_config=None, no_requeue=False))
 
-    assert cluster.cores_per_process(has_gpu) == num_cores
+    assert cluster.cores_per_process("", has_gpu) == num_cores
+
+
+@pytest.mark.parametrize("is_for_rule", [True, False])
+@pytest.mark.parametrize(
+    ("resources", "expected"),
+    [
+        ({"mem_mb": 0}, (12, 32000)),
+        ({"mem_mb": 40000}, (12, 20000)),
+        ({"slurm_partition": "accel"}, (6, 64000)),
+    ],
+)
+def test_the_users_resources_set_the_share(submit, monkeypatch, is_for_rule, resources, expected):
+    monkeypatch.setattr(slurm, "ask", lambda *command: BATCH + ACCEL + OTHER)
+    of_rule, of_gpus = (resources, {}) if is_for_rule else ({}, resources)
+    rules = {"pretrain": SimpleNamespace(resources=Resources.from_mapping(of_rule))}
+    compute = ComputeConfig(slurm_gpu_partition="2080", gpu_resources=of_gpus)
+    cluster = slurm.Cluster(SimpleNamespace(get_rule=rules.get), as_plain(compute))
+    cluster.connect(SimpleNamespace(partition_config=None, no_requeue=False))
+
+    num_cores = cluster.cores_per_process("pretrain", has_gpu=True)
+    assert (num_cores, cluster.memory_mb_per_gpu("pretrain", num_gpus=2)) == expected
 
 
 def test_a_partition_in_the_resources_limits_the_time(submit):

@@ -264,6 +264,10 @@ def record_path(table: Path) -> Path:
     return table.with_name(DRAWN_RECORD.format(table.name))
 
 
+def is_user_written(table: Path) -> bool:
+    return table.exists() and not is_generated(table)
+
+
 def is_generated(table: Path) -> bool:
     """Return whether a table was generated and has not been replaced by a user-written one."""
     if not record_path(table).exists():

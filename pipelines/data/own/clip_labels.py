@@ -3,7 +3,12 @@
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.annotation_table import AnnotationTable, Rows, is_generated
+from pipelines.annotations.annotation_table import (
+    AnnotationTable,
+    Rows,
+    is_user_written,
+    read_annotations,
+)
 from pipelines.data.listing import nameable_files
 from pipelines.data.own.class_folders import recordings_of
 from pipelines.data.own.clip_columns import animals, ask_about_labels, question_on_times
@@ -11,6 +16,7 @@ from pipelines.data.own.csv_adapter import annotated_recordings, table_path
 from pipelines.data.own.follow_clips import FollowedTable
 from pipelines.data.own.table_draft import describe_missing
 from pipelines.data.own.table_sync import TableSync
+from pipelines.data.own.user_table import check_user_table
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import command_line
 from pipelines.settings.datasets import CsvOptions
@@ -31,14 +37,14 @@ def read_clip_labels(options: CsvOptions) -> tuple[list[LabelledClip], list[str]
             "`motion find`, and score the result with `motion compare`"
         )
     path = table_path(root, options)
-    followed = FollowedTable(root, path)
-    table = followed.table
-    if table and not is_generated(path):
+    if is_user_written(path):
+        table = read_annotations(root, path)
         rows, remarks = _read_user_table(table, options)
+        remarks += check_user_table(root, table, may_write=False)
     else:
-        sync = TableSync(root, path, table, followed.record, options)
-        rows, remarks = sync.rows, [*sync.remarks, *sync.hints]
-    remarks += followed.messages
+        followed = FollowedTable(root, path)
+        sync = TableSync(root, path, followed.table, followed.record, options)
+        rows, remarks = sync.rows, [*sync.remarks, *sync.hints, *followed.messages]
     recordings = recordings_of(rows, options)
     clips = [
         LabelledClip(root / clip, row["label"], row.get("group") or recordings.get(clip, ""))

@@ -1,4 +1,4 @@
-"""Keep each row of an annotation table with its clip, when files are renamed or replaced.
+"""Keep each row of a generated table with its clip, when files are renamed or replaced.
 
 This step comes before any other update of a table, which can then identify clips by their paths.
 """
@@ -8,17 +8,10 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from posixpath import dirname
 
 import msgspec
 
-from pipelines.annotations.annotation_table import (
-    ROLE,
-    Rows,
-    class_key,
-    is_generated,
-    read_annotations,
-)
+from pipelines.annotations.annotation_table import ROLE, Rows, is_user_written, read_annotations
 from pipelines.data.listing import nameable_files
 from pipelines.data.manifest import video_id_of
 from pipelines.data.own import known_clips, moved_rows
@@ -31,20 +24,21 @@ from pipelines.data.own.known_clips import (
     KnownClips,
     Pending,
 )
-from pipelines.data.own.moved_rows import Move
+from pipelines.data.own.moved_rows import MAX_LISTED_ENTRIES, Move
 from pipelines.data.own.scene_groups import named_group
-from pipelines.data.own.split_record import GONE, SplitRecord, read_record, write_record
+from pipelines.data.own.split_record import GONE, read_record, write_record
+from pipelines.data.own.user_table import check_user_table
 from pipelines.io.atomic import check_unedited, digest_of, write_bytes
 from pipelines.io.csv_rows import composed, csv_bytes
-from pipelines.io.errors import ConfigError, DatasetError, listed
+from pipelines.io.errors import ConfigError, listed
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell, path_from
 
-MAX_LISTED_ENTRIES = 50
-
 
 def follow_clips(root: Path, path: Path, pools: Sequence[Path] = ()) -> list[str]:
-    """Update a table and its hidden files, and return messages. Call it within `update_file`."""
+    """Update a generated table or check a user's; return messages. Call it in `update_file`."""
+    if is_user_written(path):
+        return check_user_table(root, read_annotations(root, path), may_write=True)
     followed = FollowedTable(root, path, pools)
     followed.write()
     return followed.messages
@@ -76,20 +70,20 @@ def _read_unlisted(root: Path, clips: KnownClips, index: ClipIndex) -> dict[str,
 
 
 class FollowedTable:
-    """An annotation table and its split record, with each row under its clip's current path.
+    """A generated table and its split record, with each row under its clip's current path.
 
     `pools` are folders of unlabelled clips, in which manually labelled ones are sought too.
 
     Attributes:
         table: None if there is none.
-        record: Empty for a user-written table.
+        record: Its split record.
         has_changes: Whether they differ from their files.
     """
 
     def __init__(self, root: Path, path: Path, pools: Sequence[Path] = ()) -> None:
-        self._root, self._path, self._is_generated = root, path, is_generated(path)
+        self._root, self._path = root, path
         self.table = self._stored_table = read_annotations(root, path) if path.exists() else None
-        self.record = read_record(root, path) if self._is_generated else SplitRecord()
+        self.record = read_record(root, path)
         self.messages: list[str] = []
         self.has_changes = False
         self._index = known_clips.read_index(root, path)
@@ -109,28 +103,22 @@ class FollowedTable:
             check_unedited(path, digest)
             if table and table != self._stored_table:
                 content = csv_bytes(table.columns, [row.values for row in table.rows], table.form)
-                if not self._is_generated:
-                    backup = path.with_name(f".{path.name}.before-{digest[:8]}")
-                    write_bytes(backup, path.read_bytes())
-                    self.messages.append(f"Updated {path}; its former version is {backup}")
                 digest = digest_of(content)
             self._index.pending = Pending(digest, self._known, self.record)
             known_clips.write_index(root, path, self._index)
             if content:
                 write_bytes(path, content)
                 self.table = read_annotations(root, path)
-            if self._is_generated:
-                write_record(path, self.record, table.columns if table else ())
+            write_record(path, self.record, table.columns if table else ())
         index = ClipIndex(self._known, _read_unlisted(root, self._known, self._index))
         if self._is_writable and index != self._index:
             known_clips.write_index(root, path, index)
 
     def _follow(self, pools: Sequence[Path]) -> None:
-        self._resolve_missing()
         self._rows = self.table.by_clip() if self.table else {}
         self._respell_known()
         paths = dict.fromkeys([*self._known, *self._rows, *self.record.rows])
-        self._implied = self._read_folders(paths) if self._is_generated else {}
+        self._implied = self._read_folders(paths) if paths else {}
         self._contents = known_clips.read_contents(self._root, paths | self._implied, self._index)
         # Legacy (0.11): a clip without a digest can still be followed to another extension.
         missing = [path for path in self.record.rows if path not in self._contents]
@@ -151,17 +139,6 @@ class FollowedTable:
             self._update_table()
         self.has_changes |= self.table != self._stored_table or self.record.rows != record_before
         self._remember()
-
-    def _resolve_missing(self) -> None:
-        """Tie a cell that is no exact path, such as `7` for 7.mp4, to the file it last meant."""
-        if not self.table or self._is_generated:
-            return
-        paths = {clip.cells.get("video"): path for path, clip in self._known.items()}
-        rows = [
-            row if row.is_there else row._replace(clip=paths.get(row.values["video"], row.clip))
-            for row in self.table.rows
-        ]
-        self.table = self._stored_table = replace(self.table, rows=rows)
 
     def _respell_known(self) -> None:
         """Spell paths as the table's reader does, which ignores case and Unicode normalisation."""
@@ -201,25 +178,11 @@ class FollowedTable:
         outside = (path for path in sought if path.startswith("../") or Path(path).is_absolute())
         folders = {*pools, *((root / path).parent for path in outside)}
         files = set()
-        for folder in filter(Path.is_dir, folders if self._is_generated else {root, *folders}):
+        for folder in filter(Path.is_dir, folders):
             with suppress(PermissionError):
                 files |= {path_from(root, f"{folder}/{path}") for path in nameable_files(folder)[0]}
         likely = known_clips.likely_matches(root, sorted(files - self._contents.keys()), sought)
         self._contents |= known_clips.read_contents(root, likely, self._index)
-        if not self._is_generated:
-            self._ignore_set_aside(sought)
-
-    def _ignore_set_aside(self, sought: KnownClips) -> None:
-        """Don't follow a clip from a folder in use to another, such as rejected/ or originals/."""
-        ids = {*map(video_id_of, self._rows)}
-        in_use = {dirname(path) for path in self._contents if video_id_of(path) in ids}
-        digests = {clip.content.digest for path, clip in sought.items() if dirname(path) in in_use}
-        listed_folders = {*map(dirname, self._rows)}
-        self._contents = {
-            path: content
-            for path, content in self._contents.items()
-            if dirname(path) in listed_folders or content.digest not in digests
-        }
 
     def _new_paths(self, known: KnownClips, matches: Mapping[str, str]) -> dict[str, str]:
         """Return the path for each known clip's row. A missing clip gives way to another video."""
@@ -246,8 +209,6 @@ class FollowedTable:
 
     def _has_user_moved_rows(self, known: KnownClips, renames: Mapping[str, str]) -> bool:
         """Return whether the rows of names that passed to other clips were updated already."""
-        if not self._is_generated:
-            return self._is_user_table_updated(known, renames)
         num_updated = num_unedited = 0
         for old, new in renames.items():
             if new not in known or not self.table:
@@ -260,26 +221,6 @@ class FollowedTable:
                 num_updated += 1
         return num_updated > num_unedited
 
-    def _is_user_table_updated(self, known: KnownClips, renames: Mapping[str, str]) -> bool:
-        """Return whether these rows were edited to fit the new names; raise for any other edit."""
-        reused = {old: new for old, new in renames.items() if new in known or old in self._contents}
-        if all(
-            _agree(self._rows.get(path, {}), known.get(path, KnownClip()).cells)
-            for path in (*reused, *reused.values())
-        ):
-            return False
-        for old, new in reused.items():
-            row, cells = self._rows.get(new, {}), known[old].cells
-            filled = [name for name in ("label", "group") if row.get(name) and cells.get(name)]
-            if any(row[name] != cells[name] for name in filled):
-                raise DatasetError(
-                    f"clips have taken each other's names, such as {old} -> {new}, and their rows "
-                    f"in {self._path} were edited too, so it is unclear which clip a row means. "
-                    "If the rows have the former names, undo the edits for one run. If they have "
-                    f"the new names, delete {known_clips.index_path(self._root, self._path)}"
-                )
-        return True
-
     def _included_rows(self) -> Rows:
         """Return the rows of all clips that are not excluded, also of missing ones."""
         recorded = self.record.rows.items()
@@ -288,12 +229,9 @@ class FollowedTable:
     def _update_rows(self, former_paths: Mapping[str, str]) -> None:
         """Adapt labels, groups and folds to the clips' new folders and contents."""
         rows, moves, changed = self._included_rows(), {}, set()
-        classes = {class_key(name): name for name in {row["label"] for row in rows.values()}}
         for path, former in former_paths.items():
             clip, implied = self._known[path], self._implied.get(path, Implied())
-            if not self._is_generated:
-                moves[path] = moved_rows.move_between_classes(former, path, classes)
-            elif path != former and clip.content.digest:
+            if path != former and clip.content.digest:
                 moves[path] = Move(clip.implied, implied)
             else:
                 moves[path] = Move(implied, implied)
@@ -304,10 +242,7 @@ class FollowedTable:
             self._update_groups_and_folds(moves, changed)
         concerned = ((path, path, self._implied.get(path, Implied())) for path in changed)
         if entries := self._list_entries(concerned):
-            self.messages.append(
-                f"The content of these clips has changed. They keep their manual entries; if one "
-                f"is now another video, correct it in {self._path}: {entries}"
-            )
+            self.messages.append(moved_rows.describe_changed(self._path, entries))
         self._extend_to_copies(moves)
 
     def _update_groups_and_folds(self, moves: Mapping[str, Move], changed: Collection[str]) -> None:
@@ -317,7 +252,7 @@ class FollowedTable:
         regrouped += moved_rows.infer_again(self._root, present, changed)
         if not self.table:
             return
-        drawn = [name for name in splits if name in self.record.splits or not self._is_generated]
+        drawn = [name for name in splits if name in self.record.splits]
         moved_rows.apply_roles(rows, moves, splits)
         has_role_folders = any(move.after.role for move in moves.values())
         if has_role_folders != any(move.before.role for move in moves.values()):
@@ -397,8 +332,6 @@ class FollowedTable:
 
     def _remember(self) -> None:
         columns = {"label", "group", *(self.table.splits if self.table else ())}
-        if self.table and not self._is_generated:
-            columns = {*self.table.columns}
         former, self._known = self._known, {}
         for path in dict.fromkeys([*former, *self._rows, *self.record.rows]):
             clip, content = former.get(path, KnownClip()), self._contents.get(path)
@@ -408,7 +341,7 @@ class FollowedTable:
                 self._known[path] = KnownClip(content, self._implied.get(path, Implied()), cells)
             elif clip.content.digest and (row or path in self.record.rows):
                 self._known[path] = KnownClip(clip.content, clip.implied, cells, not content)
-                if self._is_generated and path not in self.record.rows:
+                if path not in self.record.rows:
                     # It was labelled since the last run; its row is not a misspelt one.
                     self.record.add(self._rows, [path])
 

@@ -12,6 +12,8 @@ from pipelines.data.own.scene_groups import infer_groups, named_group, scene_of
 from pipelines.io.errors import listed
 from pipelines.settings.datasets import CsvOptions
 
+MAX_LISTED_ENTRIES = 50
+
 
 class Move(NamedTuple):
     """What a clip's former path implied, and what its current one does."""
@@ -20,16 +22,11 @@ class Move(NamedTuple):
     after: Implied
 
 
-def move_between_classes(former: str, path: str, classes: Mapping[str, str]) -> Move:
-    """Describe a move in a user-written table, where only folders named like its classes count.
-
-    `classes` has their names by `class_key`.
-    """
-    labels = []
-    for clip in (former, path):
-        names = (classes.get(class_key(folder)) for folder in reversed(clip.split("/")[:-1]))
-        labels.append(next(filter(None, names), ""))
-    return Move(*map(Implied, labels)) if all(labels) else Move(Implied(), Implied())
+def describe_changed(table: Path, entries: str) -> str:
+    return (
+        "The content of these clips has changed. They keep their manual entries; if one is now "
+        f"another video, correct it in {table}: {entries}"
+    )
 
 
 def manual_entries(rows: Rows, clip: str, implied: Implied) -> list[str]:

@@ -14,7 +14,9 @@ from pipelines.annotations.annotation_table import (
     AnnotationTable,
     Rows,
     is_generated,
+    is_user_written,
     joined_names,
+    read_annotations,
     record_path,
 )
 from pipelines.data.catalog import explain_permission_error, options_of
@@ -45,6 +47,7 @@ from pipelines.data.own.table_draft import (
     extend_scenes,
 )
 from pipelines.data.own.table_sync import TableSync
+from pipelines.data.own.user_table import check_user_table
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError
@@ -71,11 +74,16 @@ def update_annotations(
     on_clips: list[str] = []
 
     def update() -> list[str]:
+        if is_user_written(path):
+            table = read_annotations(root, path)
+            on_clips.extend(check_user_table(root, table, may_write=not copy))
+            return [*on_clips, *_save(root, path, table, _add_splits(table, options), copy)]
         followed = FollowedTable(root, path, pools)
         if not copy:
             followed.write()
         on_clips.extend(followed.messages)
-        return [*on_clips, *_update_splits(followed, path, options, copy)]
+        draft = TableSync(root, path, followed.table, followed.record, options).draft()
+        return [*on_clips, *_save(root, path, followed.table, draft, copy, followed.has_changes)]
 
     with explain_permission_error(name):
         try:
@@ -97,14 +105,15 @@ def update_annotations(
             ) from error
 
 
-def _update_splits(
-    followed: FollowedTable, path: Path, options: CsvOptions, copy: Path | None
+def _save(
+    root: Path,
+    path: Path,
+    table: AnnotationTable | None,
+    draft: Draft,
+    copy: Path | None,
+    has_moved_rows: bool = False,
 ) -> list[str]:
-    root, table = Path(options.root), followed.table
-    if table and not is_generated(path):
-        draft = _add_splits(table, options)
-    else:
-        draft = TableSync(root, path, table, followed.record, options).draft()
+    """Write the draft to the table, or to a dry run's `copy`, and return messages."""
     rows = draft.rows or (table.by_clip() if table else {})
     if not copy:
         _write(path, table, draft)
@@ -112,7 +121,7 @@ def _update_splits(
             follow_clips(root, path)  # records the content of new clips
     elif draft.rows is not None:
         _write_copy(copy, draft.columns, draft.rows)
-    elif table and followed.has_changes:
+    elif table and has_moved_rows:
         _write_copy(copy, table.columns, rows)
     else:
         copy.unlink(missing_ok=True)

@@ -293,11 +293,8 @@ def test_clips_that_move_into_train_and_test_get_one_split(edited):
         assert clip[0] == "." or [*row.values()][3:] == [clip.partition("/")[0]]
 
 
-@pytest.mark.parametrize("is_user_written", [False, True])
 @pytest.mark.parametrize("updates_table", [False, True])
-def test_rows_move_once_when_numbers_shift(clips, is_user_written, updates_table):
-    if is_user_written:
-        save({"video": f"hug/{n}.mp4", "label": "ab"[n % 2], "note": f"n{n}"} for n in range(6))
+def test_rows_move_once_when_numbers_shift(clips, updates_table):
     update()
     before, table = by_content(), rows(ROOT)
     del before["hug/0.mp4"], table["hug/0.mp4"]
@@ -310,64 +307,6 @@ def test_rows_move_once_when_numbers_shift(clips, is_user_written, updates_table
     for _ in range(2):
         update()
         assert by_content() == before
-    assert (",n0," in TABLE.read_text()) == (is_user_written and not updates_table)
-
-
-def write_user_table(suffix=".mp4"):
-    """Write a true table of the clips, as a user's script would."""
-    save(
-        {
-            "video": f"{path.parent.name}/{path.stem}{suffix}",
-            "label": path.parent.name,
-            "mouse": Path(path.read_text()).stem,
-        }
-        for path in sorted(ROOT.glob("*/*.mp4"))
-    )
-
-
-def shift_numbers():
-    for n in range(5):
-        (ROOT / f"hug/{n + 1}.mp4").replace(ROOT / f"hug/{n}.mp4")
-
-
-@pytest.mark.parametrize(("suffix", "is_written_again"), [(".mp4", True), ("", False)])
-def test_shifted_clips_of_one_class_keep_their_animals(clips, suffix, is_written_again):
-    write_user_table(suffix)
-    update()
-    before = TABLE.read_bytes()
-    shift_numbers()
-    if is_written_again:
-        write_user_table()
-    update()
-
-    assert [rows(ROOT)[f"hug/{n}.mp4"]["group"] for n in range(5)] == [*"12345"]
-    backups = [path.read_bytes() for path in ROOT.glob(".*.before-*")]
-    assert backups == ([] if is_written_again else [before])
-
-
-def test_rows_that_fit_neither_the_former_nor_the_new_names_are_refused(clips):
-    write_user_table()
-    update()
-    shift_numbers()
-    edit(ROOT, "hug/2.mp4,hug", "hug/2.mp4,kick")
-    with pytest.raises(DatasetError, match="undo the edits"):
-        update()
-    edit(ROOT, "hug/2.mp4,kick", "hug/2.mp4,hug")
-    update()
-    assert rows(ROOT)["hug/2.mp4"]["group"] == "3"
-
-
-def test_a_user_written_table_follows_folders_but_not_clips_that_were_set_aside(clips):
-    write_user_table()
-    update()
-    before = TABLE.read_text()
-    os.renames(ROOT / "hug/0.mp4", ROOT / "rejected/0.mp4")
-    os.renames(ROOT / "hug/1.mp4", ROOT / "originals/1.mp4")
-    (ROOT / "hug/1.mp4").write_text("trimmed")
-    (ROOT / "kick").rename(ROOT / "day2")
-    update()
-
-    assert TABLE.read_text() == before.replace("kick/", "day2/")
 
 
 def test_labelling_keeps_the_groups_and_folds_of_a_pattern(clips):
@@ -390,16 +329,6 @@ def test_an_unlabelled_clip_that_takes_over_a_name_gets_no_label(edited):
 
     assert "others/0.mp4 (label hug)" in update()
     assert by_content().keys() == edited.keys() - {"0.mp4"}
-
-
-def test_swapping_class_folders_corrects_a_user_written_table(clips):
-    labels = {f"{name}/{n}.mp4": name for name in ("hug", "kick") for n in range(6)}
-    save({"video": clip, "label": label} for clip, label in labels.items())
-    update()
-    swap("hug", "kick")
-    update()
-
-    assert {clip: row["label"] for clip, row in rows(ROOT).items()} == labels
 
 
 def test_a_dry_run_follows_clips_only_in_its_copy(edited):

@@ -2,6 +2,7 @@
 
 import logging
 import os
+import time
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -20,6 +21,14 @@ REVISIONS = {
 NAME_PATTERN = r"\w[\w.-]*/[\w.-]+(@\w[\w./-]*)?"
 # The statuses after which the hub's client waits and tries again.
 BUSY_STATUSES = (408, 429, 500, 502, 503, 504)
+# That client's pauses between attempts.
+RETRY_SECONDS = (1, 2, 4, 8, 8)
+# A machine that gets no connection after this many pauses is offline.
+MAX_CONNECT_RETRIES = 2
+# Errors of an established connection, by name, since the HTTP library depends on the client.
+_INTERRUPTIONS = ("ReadError", "ReadTimeout", "RemoteProtocolError", "WriteError", "WriteTimeout")
+
+log = logging.getLogger(__name__)
 
 # The hub's HTTP library, whose name depends on its version, logs every request.
 for _library in ("httpx", "httpx2"):
@@ -27,7 +36,7 @@ for _library in ("httpx", "httpx2"):
 
 
 class BusyHubError(OSError):
-    """The hub can be reached, but is overloaded or limits the rate of requests."""
+    """The hub can be reached, but is overloaded, limits requests, or drops or stalls them."""
 
 
 def split_revision(model: str) -> tuple[str, str]:
@@ -65,21 +74,30 @@ def size_to_fetch(model: str, name: str = "model.safetensors") -> int:
     if _local_file(model, name):
         return 0
     from huggingface_hub import hf_hub_url
-    from huggingface_hub.errors import HfHubHTTPError
+    from huggingface_hub.errors import HfHubHTTPError, OfflineModeIsEnabled
 
     repository, revision = split_revision(model)
     url = hf_hub_url(repository, name, revision=revision)
-    for _ in range(2):  # One lost connection does not mean that the machine is offline.
+    was_reached, num_retries = False, 0
+    while True:
         try:
             return _remote_size(url)
         except HfHubHTTPError as error:
             status = error.response.status_code
-            if status in BUSY_STATUSES:
+            if status in BUSY_STATUSES or status >= 500:
                 raise BusyHubError(f"huggingface.co is busy (HTTP {status})") from error
             raise OSError(f"{name} on huggingface.co: {error}") from error
-        except Exception as error:  # noqa: BLE001 - its type depends on the client's HTTP library
-            failure = error
-    raise OSError(f"{name} on huggingface.co: {failure}") from failure
+        except OfflineModeIsEnabled as error:
+            raise OSError(f"{name} on huggingface.co: {error}") from error
+        except Exception as error:
+            was_reached |= type(error).__name__ in _INTERRUPTIONS
+            if not was_reached and num_retries == MAX_CONNECT_RETRIES:
+                raise OSError(f"{name} on huggingface.co: {error}") from error
+            if num_retries == len(RETRY_SECONDS):
+                raise BusyHubError(f"requests to huggingface.co keep failing ({error})") from error
+            log.info("No answer from huggingface.co (%s); trying again", error)
+        time.sleep(RETRY_SECONDS[num_retries])
+        num_retries += 1
 
 
 def _remote_size(url: str) -> int:

@@ -1,4 +1,5 @@
 import os
+import socket
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -12,7 +13,7 @@ from pipelines.io.errors import PipelineError
 from pipelines.io.provenance import project_folder
 from pipelines.io.user_cache import FALLBACK
 from pipelines.models.encoder_files import check_name, pretrained_arguments
-from pipelines.models.hub import REVISIONS, fetched, size_to_fetch
+from pipelines.models.hub import REVISIONS, BusyHubError, fetched, size_to_fetch
 
 PINNED, CONTENT = "facebook/dinov2-small", b'{"model_type": "dinov2"}'
 
@@ -94,10 +95,10 @@ def test_all_requests_name_the_revision_and_none_is_repeated(requests, model, re
 
 
 @pytest.mark.timeout(20)
-def test_a_stalled_download_times_out(requests, monkeypatch):
-    monkeypatch.setattr(constants, "HF_HUB_DOWNLOAD_TIMEOUT", 0.3)
+def test_a_stalled_download_times_out(requests, pauses, monkeypatch):
+    monkeypatch.setattr(constants, "HF_HUB_DOWNLOAD_TIMEOUT", 0.1)
 
-    with pytest.raises(OSError, match="stalled"):
+    with pytest.raises(BusyHubError, match="timed out"):
         size_to_fetch(PINNED, "stalled")
 
 
@@ -114,7 +115,7 @@ def saved_settings():
     return yaml.safe_load(Path("clips.yaml").read_bytes())
 
 
-@pytest.mark.parametrize("answers", [[429], [200, 429], [503, 502], [None]])
+@pytest.mark.parametrize("answers", [[429], [200, 429], [503, 502], [None] * 5])
 def test_a_passing_failure_is_waited_out(requests, statuses, pauses, answers):
     statuses += answers
 
@@ -123,18 +124,29 @@ def test_a_passing_failure_is_waited_out(requests, statuses, pauses, answers):
 
 
 @pytest.mark.slow
-def test_a_hub_that_stays_busy_changes_no_setting(requests, statuses, pauses):
-    statuses += [429] * 20
+@pytest.mark.parametrize("answer", [429, 522, None])
+def test_a_hub_that_stays_busy_changes_no_setting(requests, statuses, pauses, answer):
+    statuses += [answer] * 20
 
-    with pytest.raises(PipelineError, match="429"):
+    with pytest.raises(PipelineError, match="again later"):
         saved_settings()
     assert not Path("clips.yaml").exists()
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("answer", [403, None])
-def test_a_blocked_hub_turns_appearance_off_at_once(requests, statuses, pauses, answer):
-    statuses += [answer] * 20
+def test_a_blocked_hub_turns_appearance_off_at_once(requests, statuses, pauses):
+    statuses += [403] * 20
 
     assert saved_settings()["presets"] == {"cpu": {"looks": ""}}
     assert not pauses
+
+
+@pytest.mark.slow
+def test_without_a_connection_appearance_is_soon_turned_off(requests, pauses, monkeypatch):
+    with socket.socket() as not_listening:
+        not_listening.bind(("127.0.0.1", 0))
+        url = f"http://127.0.0.1:{not_listening.getsockname()[1]}"
+        monkeypatch.setattr(constants, "HUGGINGFACE_CO_URL_TEMPLATE", url)
+
+        assert saved_settings()["presets"] == {"cpu": {"looks": ""}}
+    assert pauses == [1, 2]

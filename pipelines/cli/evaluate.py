@@ -79,7 +79,7 @@ def evaluate(
         )
     with explain_permission_error(folder.name):
         check_folders(folder)
-        labelled, remarks = read_clip_labels(read_dataset_options(folder))
+        labelled, remarks = read_clip_labels(read_dataset_options(folder), model.classes)
     for remark in remarks:
         log.warning("%s", remark)
     evaluation = score_clips(model, labelled)

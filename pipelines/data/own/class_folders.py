@@ -232,6 +232,17 @@ def _class_level(
     ]
 
 
+def level_of_classes(files: Iterable[str], classes: Collection[str]) -> int | None:
+    """Return the depth of the folders that are named like these classes, if there is just one."""
+    folders = [path.split("/")[:-1] for path in files if "/" in path]
+    parts, keys = _partitions({names[0] for names in folders}), {*map(class_key, classes)}
+    levels: set[int] = set()
+    for names in folders:
+        within = names[1:] if names[0] in parts else names
+        levels.update(n for n, name in enumerate(within[:MAX_LEVELS], 1) if class_key(name) in keys)
+    return levels.pop() if len(levels) == 1 else None
+
+
 def likely_level(folders: Collection[Sequence[str]]) -> tuple[int, bool]:
     """Guess the depth of the class folder (1 is outermost), and whether the guess is certain.
 

@@ -1,7 +1,10 @@
 """Read the labels of a folder of clips as a training would, but without splits or any writing."""
 
+from collections.abc import Collection
 from pathlib import Path
 from typing import NamedTuple
+
+import msgspec
 
 from pipelines.annotations.annotation_table import (
     AnnotationTable,
@@ -10,7 +13,7 @@ from pipelines.annotations.annotation_table import (
     read_annotations,
 )
 from pipelines.data.listing import nameable_files
-from pipelines.data.own.class_folders import recordings_of
+from pipelines.data.own.class_folders import level_of_classes, recordings_of
 from pipelines.data.own.clip_columns import animals, ask_about_labels, question_on_times
 from pipelines.data.own.csv_adapter import annotated_recordings, table_path
 from pipelines.data.own.follow_clips import FollowedTable
@@ -28,8 +31,13 @@ class LabelledClip(NamedTuple):
     group: str  # "" if its recording is unknown
 
 
-def read_clip_labels(options: CsvOptions) -> tuple[list[LabelledClip], list[str]]:
-    """Return the labelled clips, whatever their splits, and remarks for the user."""
+def read_clip_labels(
+    options: CsvOptions, classes: Collection[str] = ()
+) -> tuple[list[LabelledClip], list[str]]:
+    """Return the labelled clips, whatever their splits, and remarks for the user.
+
+    A model's `classes` tell the depth of the class folders, unless a table or `options` do.
+    """
     root = Path(options.root)
     if annotated_recordings(options):
         raise DatasetError(
@@ -37,6 +45,9 @@ def read_clip_labels(options: CsvOptions) -> tuple[list[LabelledClip], list[str]
             "`motion find`, and score the result with `motion compare`"
         )
     path = table_path(root, options)
+    if not path.exists() and not options.class_folder:
+        level = level_of_classes(nameable_files(root)[0], classes)
+        options = msgspec.structs.replace(options, class_folder=level)
     if is_user_written(path):
         table = read_annotations(root, path)
         rows, remarks = _read_user_table(table, options)

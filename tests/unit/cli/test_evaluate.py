@@ -97,6 +97,16 @@ def test_labels_are_those_of_a_training_and_nothing_is_written(add, folder, tabl
     assert scored.to_numpy().tolist() == expected
 
 
+@pytest.mark.parametrize("people", [["ann", "bob"], ["mouse9"], ["train/ann", "test/bob"]])
+def test_the_models_classes_tell_the_depth_of_the_class_folders(add, people):
+    add(*(f"{person}/{label}/1" for person in people for label in ("Kick", "wave")))
+
+    scored = evaluate(build_model(), "clips").predictions
+
+    assert scored["label"].tolist() == ["kick", "wave"] * len(people)
+    assert scored["group"].nunique() == len(people)
+
+
 def test_training_clips_are_known_by_content_and_one_class_suffices(add):
     add("Kick/1", "Kick/2")
     Path("clips/Kick/3.avi").write_text("damaged")

@@ -30,5 +30,9 @@ def test_every_stage_can_be_imported_and_compared(stage, monkeypatch):
         pytest.skip("needs Chromium")
     if stage == "labelled_video" and not module.RECORDING.exists():
         pytest.skip(f"no real data at {module.RECORDING}")
+    if stage == "samples" and not module.HAS_PEER:
+        pytest.skip("needs torchcodec")
 
-    assert any(benchmark.peer for benchmark in BENCHMARKS[num_before:])
+    assert BENCHMARKS[num_before:]
+    if stage != "batches":  # Its times and sizes feed the forecast; `samples` has the comparison.
+        assert any(benchmark.peer for benchmark in BENCHMARKS[num_before:])

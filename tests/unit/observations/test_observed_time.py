@@ -69,6 +69,8 @@ def project(path="mice.boris", states=STATES, **observations):
 
 
 def run(*words):
+    Path("out.csv").unlink(missing_ok=True)  # It may be another command's.
+    Path("out.html").unlink(missing_ok=True)
     main(build_parser().parse_args([*map(str, words), "-o", "out.csv"]))
     return rows_of("out.csv")
 

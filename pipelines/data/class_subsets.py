@@ -30,11 +30,12 @@ def select_classes(listing: Listing, options: DatasetOptions, key_path: str) -> 
     if not classes:
         raise ConfigError(f"{key_path}: its videos have no class labels, so none can be selected")
     if isinstance(wanted, int):
-        if wanted > len(classes):
+        counted = [label for label in classes if label not in listing.uncounted_classes]
+        if wanted > len(counted):
             raise ConfigError(
-                f"{key_path}.classes: expected at most {len(classes)}, found {wanted}"
+                f"{key_path}.classes: expected at most {len(counted)}, found {wanted}"
             )
-        selected = set(classes[:wanted])
+        selected = set(counted[:wanted])
     else:
         selected = {*match_classes(wanted or classes, classes, f"{key_path}.classes")}
     selected -= {*excluded_classes(listing, excluded or (), f"{key_path}.exclude_classes")}

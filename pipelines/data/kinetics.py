@@ -215,7 +215,9 @@ def _merge_with_lists(
         label = label_of_number.get(line.number) or folder or line.number
         video_id, roles = f"{line.part}/{video_stem(line.path)}", {SPLIT: ROLE_OF_PART[line.part]}
         missing.append(listing.Entry(video_id, None, label, None, roles, line.path))
-    return files.merge([*entries, *missing])
+    present = {entry.label for entry in entries}
+    absent = {entry.label for entry in missing if entry.label and entry.label not in present}
+    return replace(files.merge([*entries, *missing]), uncounted_classes=sorted(absent))
 
 
 def _youtube_id(path: str) -> str:

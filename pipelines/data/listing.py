@@ -61,6 +61,8 @@ class Listing:
     state: str = field(default="", compare=False)
     # A public dataset's videos that are folders of frames: the path of one in each parent folder.
     frame_folders: Sequence[str] = field(default=(), compare=False)
+    # Classes that `classes: N` skips: only unofficial lists name them, and they have no file.
+    uncounted_classes: Sequence[str] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True)

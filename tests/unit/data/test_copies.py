@@ -329,6 +329,7 @@ def test_every_layout_has_its_frame_rate_or_asks_for_it(make_plan, caplog, case,
         ({"train.txt": "another_copy.mp4 1"}, {}),
         ({"train.txt": f"{A}.mp4 1", "train.csv": f"{A[:11]}.mp4 2"}, {}),
         ({"train.txt": f"yoga/{A}.mp4 1\nzumba/{B}.mp4 2"}, {"classes": 1}),
+        ({"train.txt": f"yoga/{A}.mp4 1\narchery/{B}.mp4 2"}, {"classes": 1}),
     ],
 )
 def test_lists_beside_class_folders_miss_no_video_that_is_not_wanted(tmp_path, lists, options):

@@ -1,12 +1,12 @@
 """Check that the rows of a user-written table still describe their videos. No row is changed."""
 
 import os
+import re
 from collections import defaultdict
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from pipelines.annotations.annotation_table import AnnotationTable
-from pipelines.data.manifest import video_id_of
 from pipelines.data.own import known_clips
 from pipelines.data.own.known_clips import ClipIndex, Implied, KnownClip
 from pipelines.data.own.moved_rows import MAX_LISTED_ENTRIES, describe_changed, manual_entries
@@ -83,16 +83,24 @@ class _ListedClips:
         for path, clip in known.items():
             former_paths[clip.content.digest].append(path)
         unlisted = {content.digest: path for path, content in self._index.unlisted.items()}
+        identifiers = self._find_identifier_columns()
         for path in self._changed:
             row, digest = self._rows[path], self._contents[path].digest
             if paths := former_paths[digest]:
-                if not any(_has_cells(row, known[former].cells) for former in paths):
+                cells = {name: text for name, text in row.items() if name not in identifiers}
+                if not any(_has_cells(cells, known[former].cells) for former in paths):
                     misplaced[path] = paths[0]
             elif digest in unlisted and _has_cells(row, self._before[path].cells):
-                is_converted = video_id_of(unlisted[digest]) == video_id_of(path)
-                if not is_converted:
+                is_version = _is_named_after(unlisted[digest], path)
+                if not is_version:
                     misplaced[path] = unlisted[digest]
         return misplaced
+
+    def _find_identifier_columns(self) -> set[str]:
+        """Return the extra columns that differ in every row, as row numbers do."""
+        rows = self._rows.values()
+        extra = {*self._table.columns} - {"label", "group", *self._table.splits}
+        return {name for name in extra if len({row.get(name) for row in rows}) == len(rows)}
 
     def describe_renamed(self) -> str:
         """List the missing clips that are in the table's folders under a name without a row."""
@@ -140,6 +148,13 @@ class _ListedClips:
             elif before := self._before.get(path):
                 clips[path] = KnownClip(before.content, cells=row, is_absent=not content)
         return ClipIndex(clips, self._unlisted)
+
+
+def _is_named_after(version: str, clip: str) -> bool:
+    """Return whether a file is named like a version of a clip, as 1_trimmed.mp4 is of 1.mp4."""
+    pattern = rf"(\D*[ _.-])?{re.escape(Path(clip).stem)}([ _.-]\D*)?"
+    is_beside = Path(version).parent == Path(clip).parent
+    return is_beside and bool(re.fullmatch(pattern, Path(version).stem))
 
 
 def _has_cells(row: Mapping[str, str], cells: Mapping[str, str]) -> bool:

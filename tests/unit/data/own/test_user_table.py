@@ -93,6 +93,43 @@ def test_a_table_that_was_written_again_is_accepted():
     assert [rows(ROOT)[f"hug/{n}.mp4"]["group"] for n in range(5)] == [*"12345"]
 
 
+def test_row_numbers_need_not_move_with_their_videos():
+    def write_numbered():
+        paths = enumerate(sorted(ROOT.glob("*/*.mp4")))
+        save(
+            {"row": str(n), "video": path.relative_to(ROOT).as_posix(), "label": path.parent.name}
+            for n, path in paths
+        )
+        update()
+
+    write_numbered()
+    shift()
+    write_numbered()
+    assert len(by_content()) == 11
+
+
+def replace_by(name):
+    (ROOT / name).write_text("other content")
+    update()
+    (ROOT / name).replace(ROOT / "hug/1.mp4")
+
+
+@pytest.mark.parametrize("stem", ["1_original", "1 - Trim", "cropped_1"])
+def test_a_version_of_a_clip_may_replace_it(stem):
+    before = write_table()
+    replace_by(f"hug/{stem}.mp4")
+    assert "hug/1.mp4 (label hug, group 1)" in update()
+    assert (TABLE.read_bytes(), copies()) == (before, [])
+
+
+@pytest.mark.parametrize("name", ["hug/11", "hug/1_2", "hug/1b", "kick/1_original"])
+def test_a_similar_name_is_another_video(name):
+    write_table()
+    replace_by(f"{name}.mp4")
+    with pytest.raises(DatasetError, match="other videos"):
+        update()
+
+
 def test_an_edited_table_gets_no_copy():
     write_table()
     shift()

@@ -60,8 +60,7 @@ def trace(*arguments):
         process = thread
         while process in creators:
             process = creators[process]
-        is_outside = name.startswith("/") and not name.startswith(str(Path.cwd()))
-        if is_outside or not Path(name).is_file():
+        if os.path.relpath(name).startswith("..") or not Path(name).is_file():
             continue
         if "O_RDONLY" in flags:
             reads[process].add(real(name))

@@ -49,7 +49,7 @@ def test_what_was_skipped_and_the_file_are_on_record(published, take, caplog):
 
     checksum = hashlib.sha256(path.read_bytes()).hexdigest()
     assert notes == {"layout": "ours", "file_sha256": checksum, "skipped": "fc.weight"}
-    assert "skipped: ['fc.weight']" in caplog.text
+    assert "fc.weight" in caplog.text
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,6 @@ import math
 import msgspec
 import numpy as np
 import torch
-from torchcodec.decoders import VideoDecoder
 from torchvision.transforms.v2 import functional
 
 from pipelines.clips.clip_dataset import ClipReader, view_crops, view_starts
@@ -70,6 +69,8 @@ class PeerSamples:
 
 def decoded(video, indices):
     """Return a clip (T, 3, H, W) for each row of `indices`."""
+    from torchcodec.decoders import VideoDecoder  # Optional, and pytest imports this module.
+
     decoder = VideoDecoder(video, num_ffmpeg_threads=1, seek_mode="approximate")
     # The headers of some of UCF101's videos count frames that they don't have.
     frames = decoder.get_frames_at(np.minimum(indices, len(decoder) - 3).ravel().tolist())

@@ -261,8 +261,9 @@ def test_the_stamp_has_the_declared_fields(produced, file):
         fields = fields[:3]
 
     assert [*stamp][: len(fields)] == fields
-    # The artifact's description names any further fields.
-    assert all(f"`{n}`" in declarations(file.artifact)[0].__doc__ for n in stamp.keys() - fields)
+    # The stamp's description names further fields of several artifacts, and each artifact its own.
+    for name in stamp.keys() - fields:
+        assert f"`{name}`" in Stamp.__doc__ + declarations(file.artifact)[0].__doc__
     # The rule pretrain has a command for each objective, and learn_classifiers reports overlaps.
     command = SHARED_COMMANDS.get(file.rule, file.rule)
     assert stamp["module"].split(".")[-1].startswith((command, "report_overlap"))

@@ -100,6 +100,7 @@ def test_flipped_bytes_are_named_with_the_rule_that_remakes_the_file(mine, tmp_p
     work = mine.copy(tmp_path / "work")
     before = (work.folder / FLOW).read_bytes()
     flip_bytes(work.folder / FRAMES)
+    (work.folder / FLOW).resolve().unlink()  # Otherwise it is reused, and no frame is read.
 
     answer = work.snakemake(FLOW, "--cores", "1")
 

@@ -28,7 +28,7 @@ from tests.workflow.workspace import REPOSITORY, environment
 
 pytestmark = pytest.mark.slow
 
-SEEDS = os.environ.get("EDIT_SEEDS", "0").split()
+SEEDS = os.environ.get("EDIT_SEEDS", "2").split()
 NUM_ROUNDS, EDITS_PER_ROUND = 2, 2
 
 
@@ -94,6 +94,7 @@ def assert_equals_fresh(project):
     fresh = project.fresh(project.folder.with_name("fresh"))
     fresh.make()
     expected, found = fresh.results(), project.results()
+    shutil.rmtree(fresh.folder)
     assert [name for name in expected if found[name] != expected[name]] == []
 
 
@@ -109,8 +110,8 @@ def test_a_sequence_of_edits(finished, kind, seed):
             if number == int(seed) % NUM_ROUNDS:
                 interrupt_at_random(project)
             project.make()
-
-    assert_equals_fresh(project)
+        # After each round, since the next edit may repair a stale result.
+        assert_equals_fresh(project)
 
 
 def test_a_model_follows_its_classes_and_a_stale_one_is_repaired(finished):

@@ -21,6 +21,7 @@ from pathlib import Path
 import yaml
 from snakemake.exceptions import IncompleteCheckpointException
 
+from pipelines.classifiers.run_list import write_run_list
 from pipelines.io.atomic import digest_of, write_text
 from pipelines.io.errors import PipelineError
 from pipelines.io.link_result import link
@@ -224,7 +225,7 @@ class Adoption:
             return False
         self._plan.stages.save(job.wildcards["stage"])
         shutil.copy2(overlap, job.outputs.overlap)
-        write_text(Path(job.outputs.out), "\n".join(filter(os.path.exists, runs)) + "\n")
+        write_run_list(Path(job.outputs.out), runs)
         for output in job.outputs:
             os.utime(output, ns=(1, 1))
         self._keep_newer([*map(str, job.outputs)], [*job.inputs, *tested])

@@ -75,14 +75,9 @@ def test_a_dry_run_ends_with_its_price_and_the_rows_that_it_lacks(workspace):
     answer = work.snakemake("results/ucf101_mosi_table5.csv", "-n")
 
     last_lines = answer.stdout.partition("This was a dry-run")[2]
-    for word in (
-        "this machine",
-        "H200",
-        "disk space",
-        "results/ucf101_plan.csv",
-        "source kinetics400",
-    ):
+    for word in ("this machine", "H200", "disk space", "source kinetics400"):
         assert word in last_lines
+    assert "results/ucf101_plan.csv" not in last_lines  # It describes MotionFit's Table 5.
 
 
 def test_a_person_is_asked_before_weeks_of_work_and_no_starts_nothing(workspace):

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
 from itertools import takewhile
 from typing import NamedTuple
 
@@ -315,24 +314,40 @@ def _is_technical(column: str, points: Collection[str]) -> bool:
 
 def _is_by_frame(layout: FrameLayout, head: Sequence[Row]) -> bool:
     """Tell rows of frames from those of clips, events and animals."""
-    index = layout.keys.get("frame", layout.keys.get("time"))
     if layout.has_poses:
         return True
-    if index is None or layout.header.cells[index].casefold() in INDEX_TITLES:
-        rows = [tuple(row.cells[number] for number in layout.labels) for row in head]
-        others = [layout.header.cells.index(t) for t in layout.ignored if not _NOTES.match(t)]
-        has_data = any(flag_of(row.cells[number]) is None for row in head for number in others)
-        if has_data or layout.keys.keys() - {"frame"} or len({*rows}) == len(rows):
-            return False
-    with suppress(DatasetError):
+    index = layout.keys.get("frame", layout.keys.get("time"))
+    is_only_numbered = index is None or layout.header.cells[index].casefold() in INDEX_TITLES
+    if is_only_numbered and not _has_only_repeating_labels(layout, head):
+        return False
+    if index is not None:
         # Leave bad cells to the reader, which reports their line.
-        valid = [row for row in head if index is None or re.match(r"[-.,]?\d", row.cells[index])]
-        valid = valid or [head[0]]
-        cells = {number: [row.cells[number] for row in valid] for number in layout.keys.values()}
-        table = frame_rows(layout, [row.line for row in valid], cells)
-        positions, groups = table.positions, table.owners.values()
-        steps = np.concatenate([np.diff(np.unique(positions[rows])) for rows in groups])
-        # Rounded times have uneven steps, such as 0.02 and 0.03 at 40 fps.
-        is_even = len(steps) > 1 and np.mean(steps < 1.51 * steps.min()) > 0.7
-        return bool(is_even and (len(steps) > 3 or steps.min() <= 1))
-    return False
+        head = [row for row in head if re.match(r"[-.,]?\d", row.cells[index])] or head[:1]
+    return _has_even_steps(layout, head)
+
+
+def _has_only_repeating_labels(layout: FrameLayout, head: Sequence[Row]) -> bool:
+    """Recognise frames without a column of frames or times: no other data, and equal rows."""
+    if layout.keys.keys() - {"frame"}:
+        return False
+    others = [layout.header.cells.index(text) for text in layout.ignored if not _NOTES.match(text)]
+    if any(flag_of(row.cells[index]) is None for row in head for index in others):
+        return False
+    distinct_rows = {tuple(row.cells[index] for index in layout.labels) for row in head}
+    return len(distinct_rows) < len(head)
+
+
+def _has_even_steps(layout: FrameLayout, head: Sequence[Row]) -> bool:
+    cells = {index: [row.cells[index] for row in head] for index in layout.keys.values()}
+    try:
+        table = frame_rows(layout, [row.line for row in head], cells)
+    except DatasetError:
+        return False
+    positions = [np.unique(table.positions[rows]) for rows in table.owners.values()]
+    steps = np.concatenate([np.diff(of_owner) for of_owner in positions])
+    if len(steps) <= 1:
+        return False
+    if len(steps) <= 3 and steps.min() > 1:  # A few events may be evenly spaced by chance.
+        return False
+    # Rounded times have uneven steps, such as 0.02 and 0.03 at 40 fps.
+    return bool(np.mean(steps < 1.51 * steps.min()) > 0.7)

@@ -3,7 +3,14 @@
 from collections.abc import Iterator
 
 from pipelines.data.own.recordings import AnnotatedDataset, Recording
-from pipelines.observations.independence import GROUP, SUBJECT, Cell, check_column, list_columns
+from pipelines.observations.independence import (
+    GROUP,
+    SUBJECT,
+    Cell,
+    check_column,
+    list_columns,
+    list_observation_cells,
+)
 
 
 def list_extra_cells(dataset: AnnotatedDataset) -> Iterator[Cell]:
@@ -11,6 +18,7 @@ def list_extra_cells(dataset: AnnotatedDataset) -> Iterator[Cell]:
     for recording in dataset.recordings:
         if not (source := dataset.sources.get(recording.path)):
             continue
+        yield from list_observation_cells(recording.path, source.observations)
         subjects = set[str]()
         for observation in source.observations:
             subjects |= observation.stated_subjects

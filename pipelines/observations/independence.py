@@ -9,10 +9,12 @@ from collections.abc import Collection, Iterable, Mapping
 from itertools import chain
 from typing import NamedTuple
 
+from pipelines.annotations.observation import Observation
 from pipelines.annotations.variable_columns import is_missing_value
 from pipelines.io.errors import ConfigError, listed, option
 
 VIDEO, SUBJECT, GROUP = "video", "subject", "group"
+BORIS_OBSERVATION = "boris_observation"  # only of those that play several videos in sequence
 Cell = tuple[str, str, str]  # a video, a column, and one of its values there; "" is no value
 Column = Mapping[str, set[str]]  # the videos of each value
 
@@ -68,6 +70,11 @@ def find_units(videos: Iterable[str], cells: Iterable[Cell], independent: str = 
         name: other.number for name, other in by_column.items() if other.number != units.number
     }
     return units._replace(alternatives=alternatives)
+
+
+def list_observation_cells(video: str, observations: Iterable[Observation]) -> list[Cell]:
+    sessions = [observation.chapter.session for observation in observations]
+    return [(video, BORIS_OBSERVATION, session) for session in sessions if session]
 
 
 def list_columns(cells: Iterable[Cell]) -> set[str]:
@@ -141,4 +148,11 @@ def _join(column: Column) -> dict[str, str]:
 
 
 def count_units(number: int, kind: str) -> str:
+    """Format a number of units. A variable's name has no plural, since it is the user's text.
+
+    >>> count_units(3, "animal"), count_units(3, "mouse")
+    ('3 animals', '3 by mouse')
+    """
+    if kind not in ("recording", "animal", "group", "independent unit"):
+        return f"{number} by {kind}"
     return f"{number} {kind}{'' if number == 1 else 's'}"

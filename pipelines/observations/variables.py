@@ -15,7 +15,7 @@ from pipelines.annotations.skipped import name_animal
 from pipelines.annotations.variable_columns import is_missing_value
 from pipelines.io.csv_rows import CsvRow, Table, has_columns
 from pipelines.io.errors import ConfigError, DatasetError, listed, option
-from pipelines.observations.independence import SUBJECT, Cell
+from pipelines.observations.independence import SUBJECT, Cell, list_observation_cells
 from pipelines.observations.reading import ADD_EMPTY
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.studies.study_videos import match_given_videos
@@ -266,6 +266,7 @@ def list_cells(
     for recording in recordings:
         if table:
             yield from table.list_cells(recording.video)
+        yield from list_observation_cells(recording.video, recording.observations)
         stated = recording.list_stated_subjects()
         for subject in sorted(stated) or recording.observed.subjects:
             values = _read_annotated(recording.observations, subject, spellings)

@@ -109,6 +109,33 @@ def test_a_design_gets_its_true_n(videos, tmp_path, design):
             assert f"{column} gives {number}" in note
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("independent", "number"), [("", 5), ("boris_observation", 3)])
+def test_the_videos_of_a_boris_observation_can_count_once(tmp_path, independent, number):
+    observations = {}
+    for name, num_videos in {"a": 2, "b": 2, "c": 1}.items():
+        files = [f"{name}{index}.avi" for index in range(num_videos)]
+        for file in files:
+            write_clip(tmp_path / file, "down")
+        times = [index + seconds for index in range(num_videos) for seconds in (0.1, 0.4)]
+        observations[name] = {
+            "type": "MEDIA",
+            "file": {"1": files},
+            "media_info": {"length": dict.fromkeys(files, 1)},
+            "independent_variables": {"dose": "low"},
+            "events": [[seconds, "", "groom", "", ""] for seconds in times],
+        }
+    ethogram = {"0": {"code": "groom", "type": "State event"}}
+    path, plot = tmp_path / "study.boris", tmp_path / "plot.svg"
+    path.write_text(json.dumps({"behaviors_conf": ethogram, "observations": observations}))
+
+    notes = time_budget(path, plot, by="dose", independent=independent).attrs["notes"]
+
+    assert ("n = 5 (3)<" if independent else "n = 5<") in plot.read_text("utf-8")
+    assert any("boris_observation gives 3" in note for note in notes) == (not independent)
+    assert count_in_training(tmp_path, independent) == number
+
+
 @pytest.fixture
 def mice(tmp_path, monkeypatch):
     """Three mice, in six, two and two recordings. Only the first one rears."""

@@ -10,10 +10,10 @@ nav:
   - concepts.md
   - installation.md
   - Tutorials: [tutorial_clips.md, tutorial_recordings.md, tutorial_method.md]
-  - Clips: [training.md, groups.md, labelling.md, inference.md, encoders.md, leaderboard.md]
+  - Clips: [training.md, groups.md, labelling.md, inference.md, export.md, encoders.md, leaderboard.md]
   - Recordings: [recordings.md, review.md, marks.md, animals.md, budgets.md, totals.md, many_recordings.md, results_recordings.md]
-  - The papers: [results.md, generated/ucf101_tables.md, tables.md, own_code.md, own_code_examples.md, papers.md, datasets.md, figures.md, table5.md, gpu.md, long_runs.md, reruns.md, storage.md, cluster.md]
-  - Reference: [commands.md, study_rules.md, tracks.md, systems.md, methods.md, api.md, settings.md, artifacts.md, speed.md, data_sources.md, upgrading.md, CHANGELOG.md]
+  - The papers: [results.md, generated/ucf101_tables.md, tables.md, own_code.md, own_code_examples.md, papers.md, datasets.md, figures.md, table5.md, gpu.md, long_runs.md, reruns.md, storage.md, cluster.md, costs.md]
+  - Reference: [commands.md, clip_rules.md, study_rules.md, review_rules.md, tracks.md, systems.md, methods.md, api.md, settings.md, artifacts.md, speed.md, data_sources.md, upgrading.md, CHANGELOG.md]
   - Development: [CONTRIBUTING.md, architecture.md, extending.md]
 
 theme:

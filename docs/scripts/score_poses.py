@@ -4,7 +4,7 @@
     python -m docs.scripts.score_poses mice             # after `motion train mice`: its scores
     python -m docs.scripts.score_poses mice --baseline  # gradient boosting in the same folds
     python -m docs.scripts.score_poses mice --folds 3   # trains again, in other folds
-    python -m docs.scripts.score_poses mice --folds 3 --ensemble  # the method of release 0.9
+    python -m docs.scripts.score_poses mice --folds 3 --ensemble  # with kernel regression
 
 The recordings must be fully annotated with exclusive states, of one animal or of all together.
 """

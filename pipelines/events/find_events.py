@@ -44,6 +44,7 @@ from pipelines.io.unfinished import Unfinished, size_and_time
 from pipelines.tracks.crops import required_tracks
 from pipelines.tracks.recording_times import read_timeline
 from pipelines.tracks.track_files import find_track_files
+from pipelines.tracks.track_reading import read_tracks
 from pipelines.tracks.tracks import CropMode
 from pipelines.video.frame_size import on_small_frames
 from pipelines.video.pause_setting import read_pause_setting
@@ -126,10 +127,12 @@ class Searcher:
 
 
 def _review(detector: EventDetector, source: StepSource) -> TrackReview:
-    """Check the keypoints that the model uses; raise a DatasetError if no animal has them all."""
-    if not detector.search_settings.keypoints.names:
+    """Check the tracks; raise a DatasetError if no animal has all of the model's keypoints."""
+    if not source.tracks:
         return TrackReview()
     paths, is_each = (Path(source.tracks), Path(source.video)), source.crop_mode == "each"
+    if not detector.search_settings.keypoints.names:
+        return TrackReview(read_tracks(*paths, max_rows=1).box_warnings)
     review = review_tracks(*paths, source.steps, detector.tracks, is_each)
     if review.unusable and not review.has_usable:
         raise DatasetError(next(iter(review.unusable.values())))

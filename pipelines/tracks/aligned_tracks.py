@@ -103,7 +103,7 @@ def read_aligned_tracks(
     boxes = tracks.boxes[:, frames] * np.tile(scale, 2)
     boxes += np.tile(offset, 2)
     boxes[~np.isfinite(boxes).all(axis=2)] = np.nan
-    _check_in_frame(boxes, size, path, video)
+    _check_in_frame(boxes, size, path, video, tracks.is_fixed)
     if tracks.is_fixed:
         return AlignedTracks(tracks.subjects, boxes, True, size, times, remarks)
     _check_length(boxes.shape[1] * (stride or 1), times, path, video)
@@ -277,11 +277,18 @@ def _check_length(num_tracked: int, times: FrameTimes, path: Path, video: Path) 
         )
 
 
-def _check_in_frame(boxes: FloatArray, size: IntArray, path: Path, video: Path) -> None:
+def _check_in_frame(
+    boxes: FloatArray, size: IntArray, path: Path, video: Path, is_fixed: bool
+) -> None:
     centres = ((boxes[..., :2] + boxes[..., 2:]) / 2)[~np.isnan(boxes[..., 0])]
     is_outside = ((centres < -0.05 * size) | (centres > 1.05 * size)).any(axis=1)
     if is_outside.mean() > 0.1 or centres.max() <= 1:
         right, down = centres.max(axis=0)
+        if is_fixed:
+            raise DatasetError(
+                f"{path}: expected boxes within the {size[0]} x {size[1]} px of {video.name}, "
+                f"found centres up to {right:g}, {down:g}. Measure them in this video's pixels"
+            )
         raise DatasetError(
             f"{path}: expected positions within the {size[0]} x {size[1]} px of {video.name}, "
             f"found them up to {right:g}, {down:g}. Track this exact file, or, for S px per unit "

@@ -20,9 +20,10 @@ from pipelines.annotations.frame_columns import (
     time_column,
 )
 from pipelines.annotations.time_cells import parse_numbers
-from pipelines.io.arrays import DoubleArray, FloatArray
+from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray
 from pipelines.io.csv_rows import Sheet, cell_text
 from pipelines.io.errors import DatasetError, listed
+from pipelines.tracks.fixed_boxes import describe_reversed_sides, describe_unknown_videos
 from pipelines.tracks.keypoints import KeypointBuffer, boxes_around, without_placeholders
 from pipelines.tracks.plain_columns import (
     INSTANCE_SCORES,
@@ -161,11 +162,11 @@ def _read_rows(
     lines, frames, boxes, points, is_manual, nodes, names, videos = map(
         np.concatenate, zip(*parts, strict=True)
     )
-    is_kept = np.ones(len(lines), bool)
-    if len({*videos}) > 1 or (is_fixed and any(videos)):
-        is_kept = np.isin(videos, ["", *names_of_video(videos, video, path)])
-        if not is_kept.any():
-            raise ValueError(f"only rows of {listed(sorted({*videos}), 3)}")
+    is_kept = _is_of_video(videos, is_fixed, request)
+    box_warnings: list[str] = []
+    if is_fixed:
+        box_warnings += describe_reversed_sides(path, lines[is_kept], boxes[is_kept])
+        boxes = boxes_around(boxes.reshape(-1, 2, 2))
     spelling = {
         name: "" if is_missing(name) else spelt for name, spelt in one_spelling(names).items()
     }
@@ -185,8 +186,12 @@ def _read_rows(
         is_seen = is_kept & ~np.isnan(boxes[:, 0])
         others = [name for name in titles if name and name not in columns.used]
         arrays = lines, subjects, nodes, frames, boxes
-        _check_unique(path, others, *(array[is_seen] for array in arrays))
+        _check_unique(
+            path, _advise_on_repeats(others, is_fixed), *(array[is_seen] for array in arrays)
+        )
     tracks = by_row(path, subjects[is_kept].tolist(), frames[is_kept], boxes[is_kept])
+    if is_fixed:
+        box_warnings += describe_unknown_videos(path, video, videos, boxes, tracks.boxes[:, 0])
     # SLEAP's corrections come last, so that they replace its predictions.
     rows = np.flatnonzero(is_kept)[np.argsort(is_manual[is_kept], kind="stable")]
     for node in dict.fromkeys(nodes[rows]):
@@ -195,7 +200,19 @@ def _read_rows(
         for index, point in enumerate(columns.points):
             name = " ".join(filter(None, [node, point.name]))
             keypoints.add(name, animals, frames[of_node], points[of_node, index])
-    return tracks._replace(is_fixed=is_fixed, remarks=tuple(remarks))
+    return tracks._replace(
+        is_fixed=is_fixed, remarks=tuple(remarks), box_warnings=tuple(box_warnings)
+    )
+
+
+def _is_of_video(videos: np.ndarray, is_fixed: bool, request: Request) -> BoolArray:
+    """Flag the rows of the requested video. Tracks of a single video may call it anything."""
+    if not any(videos) or (len({*videos}) == 1 and not is_fixed):
+        return np.ones(len(videos), bool)
+    is_kept = np.isin(videos, ["", *names_of_video(videos, request.video, request.path)])
+    if not is_kept.any():
+        raise ValueError(f"only rows of {listed(sorted({*videos}), 3)}")
+    return is_kept
 
 
 def _parsed_rows(
@@ -228,9 +245,11 @@ def _row_boxes(chunk: Chunk, is_fixed: bool) -> FloatArray:
             f"{chunk.path} line {chunk.lines[row]}: expected all four sides of a fixed box, "
             f"found no number in column {SIDES[side]}"
         )
+    if is_fixed:
+        return sides.astype(np.float32)  # as written, so that their order can be checked
     # A box needs all four sides, whereas keypoints may be missing.
     sides[np.isnan(sides).any(axis=1)] = np.nan
-    return boxes_around((sides if is_fixed else without_placeholders(sides)).reshape(-1, 2, 2))
+    return boxes_around(without_placeholders(sides).reshape(-1, 2, 2))
 
 
 def _row_points(chunk: Chunk, columns: Columns) -> FloatArray:
@@ -257,21 +276,30 @@ def _confidences(chunk: Chunk, title: str) -> DoubleArray:
     return values
 
 
-def _check_unique(path: Path, other_columns: Sequence[str], *arrays: np.ndarray) -> None:
+def _advise_on_repeats(other_columns: Sequence[str], is_fixed: bool) -> str:
+    hint = ""
+    if other_columns:
+        hint = (
+            f"If a column ({listed(other_columns, 5)}) names animals or keypoints, call it "
+            "subject or keypoint. "
+        )
+    if is_fixed:
+        return (
+            f"{hint}Give each subject one row for each video, or one for all videos. Boxes that "
+            "move need a column frame"
+        )
+    return f"{hint}{LAYOUT}. Several animals need identity tracking"
+
+
+def _check_unique(path: Path, advice: str, *arrays: np.ndarray) -> None:
     lines, subjects, nodes, frames, boxes = arrays
     ids = {pair: index for index, pair in enumerate({*zip(subjects, nodes, strict=True)})}
     keys = frames * len(ids) + [ids[pair] for pair in zip(subjects, nodes, strict=True)]
     order = np.argsort(keys, kind="stable")
     differs = (np.diff(keys[order]) == 0) & np.diff(boxes[order], axis=0).any(axis=1)
     for first, second in zip(order[:-1][differs], order[1:][differs], strict=True):
-        hint = ""
-        if other_columns:
-            hint = (
-                f"If a column ({listed(other_columns, 5)}) names animals or keypoints, call it "
-                "subject or keypoint. "
-            )
         raise DatasetError(
             f"{path} line {lines[second]}: expected one position of "
             f"{subjects[first] or 'the animal'} at a time, found another in line {lines[first]}. "
-            f"{hint}{LAYOUT}. Several animals need identity tracking"
+            f"{advice}"
         )

@@ -83,6 +83,7 @@ class Tracks(NamedTuple):
     # Legacy: whether 0.5 read other positions from these columns, so that its features are stale.
     is_reinterpreted: bool = False
     unique_bodyparts: tuple[str, ...] = ()  # DeepLabCut's landmarks, which are not in `skeleton`
+    box_warnings: tuple[str, ...] = ()  # likely typos in fixed boxes; a search stores them
 
 
 def has_low_score(scores: np.ndarray) -> BoolArray:

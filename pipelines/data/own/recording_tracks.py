@@ -62,7 +62,8 @@ def match_tracks(
         matched[path] = Tracked(
             name.as_posix(), digest, names.get(path, {}), (*annotated,) if names else ()
         )
-    return matched, [remark]
+    warnings = [warning for header in headers.values() for warning in header.box_warnings]
+    return matched, [remark, *dict.fromkeys(warnings)]
 
 
 def why_unusable(videos: Sequence[Path], files: Mapping[Path, Path]) -> str:

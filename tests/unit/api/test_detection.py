@@ -118,6 +118,16 @@ def test_unusable_tracks_and_unseen_animals_are_not_counted_as_without_events(mo
 
 
 @pytest.mark.slow
+def test_a_later_budget_still_warns_of_a_cage_without_width(model):
+    Path("new/boxes.csv").write_text("subject,left,top,right,bottom\na,0,0,30,45\nb,30,0,30,45")
+    find_events(model.with_name("each"), "new", "events.csv")
+
+    time_budget("events.csv", "budget.csv")
+
+    assert "boxes.csv line 3" in Path("budget.html").read_text("utf-8")
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["a_boxes.csv", "a_tracks.csv"])
 def test_a_failing_drive_is_not_blamed_on_the_tracks(model, monkeypatch, name):
     Path("new", name).write_text("frame,subject,x,y\n0,ann,30,30\n")

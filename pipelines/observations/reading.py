@@ -34,8 +34,9 @@ log = logging.getLogger(__name__)
 
 # How to state that a recording was observed and has no events.
 ADD_EMPTY = (
-    f"add a row with label {NOTHING}, from 0 to the video's end, to an event table. With another "
-    "format, put such a table into the same folder, and give that folder"
+    f"add a row with label {NOTHING}, from 0 to the video's end, to an event table, with its "
+    "subject if the events have one. With another format, put such a table into the same folder, "
+    "and give that folder"
 )
 
 

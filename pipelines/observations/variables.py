@@ -2,7 +2,7 @@
 
 import logging
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import product
 from os.path import isfile
 from pathlib import Path, PurePosixPath
@@ -122,6 +122,16 @@ class VariableTable:
         for _, cells in self._rows[video]:
             for name, text in _list_values(self._table, cells, is_subject_key=True):
                 yield video, name, text
+
+    def list_animal_cells(self, video: str, subjects: Collection[str]) -> Iterator[Cell]:
+        """Yield a recording's animals under the table's own title for them, such as mouse_id."""
+        if self.subject_variable.casefold() == SUBJECT:
+            return
+        subject_keys = {*map(class_key, subjects)}
+        for _, cells in self._rows[video] + self._rows[""]:
+            animal_key = class_key(cells.get("subject", ""))
+            if cells.get("video") or animal_key in subject_keys:
+                yield video, self.subject_variable, cells.get("subject", "")
 
     def look_up_shared(self, video: str) -> dict[str, str]:
         """Return the values on which a recording's rows agree, for events of no animal."""
@@ -268,6 +278,8 @@ def list_cells(
             yield from table.list_cells(recording.video)
         yield from list_observation_cells(recording.video, recording.observations)
         stated = recording.list_stated_subjects()
+        if table and stated:
+            yield from table.list_animal_cells(recording.video, stated)
         for subject in sorted(stated) or recording.observed.subjects:
             values = _read_annotated(recording.observations, subject, spellings)
             values |= {name: {text} for name, text in _look_up(table, recording, subject).items()}

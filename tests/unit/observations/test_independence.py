@@ -309,3 +309,13 @@ def test_the_training_report_warns_of_recordings_without_a_group(groups, is_warn
     ]
 
     assert ("group" in str(build_recording_page.notes(tested, ["rear"], Path()))) == is_warned
+
+
+@pytest.mark.parametrize("keys", [["video", "subject"], ["subject"]])
+def test_the_tables_title_for_the_subjects_names_the_units(mice, keys):
+    variables = mice[keys].drop_duplicates().rename(columns={"subject": "mouse_id"})
+    events = pd.concat([mice, mice.assign(subject="stimulus")])
+
+    compared = agreement(events, events, variables=variables, independent="mouse_id")
+
+    assert compared.attrs["totals"][0]["n_independent"] == 3

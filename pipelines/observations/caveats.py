@@ -63,9 +63,10 @@ def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion
 def _is_settled(note: str, search: SearchRecord, recordings: Sequence[ScoredRecording]) -> bool:
     """Return whether the recordings that a search's warning concerns are fully marked."""
     videos = search.recordings_by_note.get(note) or _find_named_videos(note, recordings)
-    names = {Path(video).name for video in videos}  # Their folder may have moved.
-    concerned = [recording for recording in recordings if Path(recording.video).name in names]
-    return bool(concerned) and not any(recording.needs_review for recording in concerned)
+    stems = {Path(video).stem for video in videos}  # They may have been moved or converted.
+    present = {Path(recording.video).stem for recording in recordings}
+    unmarked = {Path(recording.video).stem for recording in recordings if recording.needs_review}
+    return bool(stems) and stems <= present - unmarked
 
 
 def _find_named_videos(note: str, recordings: Sequence[ScoredRecording]) -> list[str]:

@@ -68,3 +68,15 @@ def test_warnings_name_only_the_unfinished_recording(caplog, is_of_0_11):
     agreement("events_reviewed.csv", "ben.csv")
     assert "b.avi" in caplog.text
     assert "groom" not in caplog.text
+
+
+@pytest.mark.parametrize("new_name", ["b 1.mp4", "b_1.avi"])
+def test_a_warning_stays_if_its_unmarked_recording_gets_another_name(new_name):
+    videos = "a.avi", "b 1.avi"
+    write_search(
+        "events.csv", *(searched(v, (1, 4, "groom", 0.9), remarks=["Odd"]) for v in videos)
+    )
+    add("events.csv")
+    Path("b 1.avi").rename(new_name)
+
+    assert "Odd" in time_budget("events_reviewed.csv").attrs["notes"]

@@ -25,6 +25,7 @@ from pipelines.features.track_review import (  # noqa: F401
     review_tracks,
     training_tracks,
 )
+from pipelines.tracks.stray_points import MIN_FAULT_SAMPLES, MIN_FAULT_SECONDS  # noqa: F401
 
 if TYPE_CHECKING:
     from pipelines.data.own.recordings import Recording

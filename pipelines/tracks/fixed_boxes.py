@@ -33,7 +33,7 @@ def describe_unknown_videos(
     """
     centres = (boxes[:, None, :2] + boxes[:, None, 2:]) / 2
     is_inside = (own_boxes[:, :2] <= centres) & (centres <= own_boxes[:, 2:])
-    is_covered = is_inside.all(axis=2).any(axis=1)
+    is_covered = np.any(is_inside.all(axis=2), axis=1)
     files = files_of_names({*video_names} - {*video_names[is_covered]}, video, path)
     if unknown := sorted(name for name, file in files.items() if not file):
         yield (

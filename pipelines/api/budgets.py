@@ -82,7 +82,8 @@ def time_budget(
         by: The variable to plot the animals by, in the report or in place of the SVG's ethogram.
         recordings: Names of the recordings to include. Defaults to all.
         independent: The column of the [independent units](totals.md#independent-animals): `video`,
-            `subject`, `group` or a variable. Recordings that share a value are one unit.
+            `subject`, `group`, `boris_observation` or a variable. Recordings that share a value
+            are one unit.
 
     Returns:
         A row per recording, subject, class and time bin; bin 0 is the whole recording. Recordings

@@ -32,8 +32,8 @@ def add_independent(parser: argparse.ArgumentParser) -> None:
         default="",
         metavar="COLUMN",
         help="recordings that share a value of this column are one independent unit: video, "
-        "subject, group or a variable (default: group, else subject if that leaves several units, "
-        "else video)",
+        "subject, group, a variable, or boris_observation for annotations that span several videos "
+        "(default: group, else subject if that leaves several units, else video)",
     )
 
 

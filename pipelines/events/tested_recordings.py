@@ -59,7 +59,7 @@ def describe_leakage(tested: Sequence[Tested], units: Units) -> str:
     }
     if len(parts) == units.number:
         return ""
-    remedy = f"Give each {units.kind} one value in the annotations' column `group`"
+    remedy = f"Give each {units.kind} one value in an event table's column `group`"
     if units.number == 1:
         remedy = "Annotate others, with their own values in the column `group`"
     return (

@@ -83,12 +83,15 @@ def list_columns(cells: Iterable[Cell]) -> set[str]:
 
 def check_column(independent: str, columns: Iterable[str], setting: str = "") -> None:
     names = sorted({VIDEO, *columns})
-    if independent and independent.casefold() not in map(str.casefold, names):
-        raise ConfigError(
-            f"{setting or option('independent')}: expected a column of the study "
-            f"({listed(names, 20)}), found {independent}. Choose one of these, or add that column, "
-            "with one value for each recording or animal"
-        )
+    if not independent or independent.casefold() in map(str.casefold, names):
+        return
+    remedy = "Choose one of these, or add that column, with one value for each recording or animal"
+    if independent.casefold() == BORIS_OBSERVATION:
+        remedy = "That needs a BORIS observation with several videos in sequence; choose another"
+    raise ConfigError(
+        f"{setting or option('independent')}: expected a column of the study "
+        f"({listed(names, 20)}), found {independent}. {remedy}"
+    )
 
 
 def count_subject_units(cells: Iterable[Cell]) -> int:

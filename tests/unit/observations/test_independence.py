@@ -319,3 +319,21 @@ def test_the_tables_title_for_the_subjects_names_the_units(mice, keys):
     compared = agreement(events, events, variables=variables, independent="mouse_id")
 
     assert compared.attrs["totals"][0]["n_independent"] == 3
+
+
+def test_the_tables_subjects_are_case_insensitive(mice):
+    variables = mice[:10][["video"]].assign(mouse_id=[*"aAaAaabBcc"])
+
+    compared = agreement(mice, mice, variables=variables, independent="mouse_id")
+
+    assert compared.attrs["totals"][0]["n_independent"] == 3
+
+
+def test_an_annotated_column_outranks_the_tables_title_for_the_subjects(mice):
+    named = mice.assign(mouse_id=mice["subject"])
+    events = pd.concat([named, named.assign(subject="stimulus")])
+    variables = pd.DataFrame({"mouse_id": [*"abc", "stimulus"], "dose": "low"})
+
+    compared = agreement(events, events, variables=variables, independent="mouse_id")
+
+    assert compared.attrs["totals"][0]["n_independent"] == 3

@@ -44,7 +44,7 @@ from pipelines.io.unfinished import Unfinished, size_and_time
 from pipelines.tracks.crops import required_tracks
 from pipelines.tracks.recording_times import read_timeline
 from pipelines.tracks.track_files import find_track_files
-from pipelines.tracks.track_reading import read_tracks
+from pipelines.tracks.track_reading import read_box_warnings
 from pipelines.tracks.tracks import CropMode
 from pipelines.video.frame_size import on_small_frames
 from pipelines.video.pause_setting import read_pause_setting
@@ -132,7 +132,7 @@ def _review(detector: EventDetector, source: StepSource) -> TrackReview:
         return TrackReview()
     paths, is_each = (Path(source.tracks), Path(source.video)), source.crop_mode == "each"
     if not detector.search_settings.keypoints.names:
-        return TrackReview(read_tracks(*paths, max_rows=1).box_warnings)
+        return TrackReview(read_box_warnings(*paths))
     review = review_tracks(*paths, source.steps, detector.tracks, is_each)
     if review.unusable and not review.has_usable:
         raise DatasetError(next(iter(review.unusable.values())))

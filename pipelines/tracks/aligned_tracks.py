@@ -105,6 +105,7 @@ def read_aligned_tracks(
     boxes[~np.isfinite(boxes).all(axis=2)] = np.nan
     _check_in_frame(boxes, size, path, video, tracks.is_fixed)
     if tracks.is_fixed:
+        remarks += tracks.box_warnings
         return AlignedTracks(tracks.subjects, boxes, True, size, times, remarks)
     _check_length(boxes.shape[1] * (stride or 1), times, path, video)
     changes = sample_changes(video, times)

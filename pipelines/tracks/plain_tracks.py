@@ -95,7 +95,8 @@ def _instances(table: Sheet) -> list[_Instance]:
 def recognise_plain(table: Sheet) -> TrackHeader | None:
     titles = table.titles
     if ("frame" in titles and point_columns(titles)) or {*SIDES} <= {*titles}:
-        return TrackHeader(tuple(idtracker_attributes(table.path).get("video_paths", ())))
+        videos = tuple(idtracker_attributes(table.path).get("video_paths", ()))
+        return TrackHeader(videos, is_fixed="frame" not in titles)
     is_by_frame = (
         "frame" in titles or time_column(titles) is not None or titles[0] in ("", "x0", "x1")
     )

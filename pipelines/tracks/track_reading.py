@@ -27,6 +27,10 @@ def track_header(path: Path) -> TrackHeader | None:
     # Always accept a file named *boxes.csv, so that its errors are reported.
     if path.name.lower().endswith(FOLDER_BOXES):
         return TrackHeader()
+    return _recognise(path)
+
+
+def _recognise(path: Path) -> TrackHeader | None:
     from pipelines.tracks import track_formats  # slow to load
 
     try:
@@ -37,6 +41,12 @@ def track_header(path: Path) -> TrackHeader | None:
     except _MALFORMED as error:
         raise_machine_error(error, path)
     return None
+
+
+def read_box_warnings(path: Path, video: Path) -> tuple[str, ...]:
+    """Return `Tracks.box_warnings`, without parsing a long table of tracks by frame."""
+    header = _recognise(path)
+    return read_tracks(path, video).box_warnings if header and header.is_fixed else ()
 
 
 def read_tracks(

@@ -341,7 +341,8 @@ def _find_units(
         for index in (0, 1)
     )
     cells = _join_sides(first, second)
-    check_column(independent, list_columns(cells))
+    subject_title = table.subject_variable if table else ""
+    check_column(independent, list_columns(cells), subject_title=subject_title)
     for variable in table.list_levels() if table else ():
         given = {video for video, column, _ in cells if column == variable}
         if given and (lacking := sorted({*videos} - given)):

@@ -81,13 +81,21 @@ def list_columns(cells: Iterable[Cell]) -> set[str]:
     return {column for _, column, value in cells if value}
 
 
-def check_column(independent: str, columns: Iterable[str], setting: str = "") -> None:
+def check_column(
+    independent: str, columns: Iterable[str], setting: str = "", subject_title: str = ""
+) -> None:
+    """Refuse an unknown column. `subject_title` is the variables' title for the subjects."""
     names = sorted({VIDEO, *columns})
     if not independent or independent.casefold() in map(str.casefold, names):
         return
     remedy = "Choose one of these, or add that column, with one value for each recording or animal"
     if independent.casefold() == BORIS_OBSERVATION:
         remedy = "That needs a BORIS observation with several videos in sequence; choose another"
+    elif independent.casefold() == subject_title.casefold() != SUBJECT:
+        remedy = (
+            "That column of the variables is read as the events' subject, so choose subject. To "
+            "make it a variable of each video instead, add an empty column subject to its table"
+        )
     raise ConfigError(
         f"{setting or option('independent')}: expected a column of the study "
         f"({listed(names, 20)}), found {independent}. {remedy}"

@@ -57,9 +57,6 @@ class VariableTable:
                 f"{listed(names, 3)}. Use their paths, or only the names of their files"
             )
         self._matches = matches
-        self._animal_spellings = one_spelling(
-            row.values.get("subject", "") for row in self._table.rows
-        )
         self._rows = defaultdict[str | None, list[CsvRow]](list)  # by video; "" for all
         for row in self._table.rows:
             name = row.values.get("video", "")
@@ -125,22 +122,6 @@ class VariableTable:
         for _, cells in self._rows[video]:
             for name, text in _list_values(self._table, cells, is_subject_key=True):
                 yield video, name, text
-
-    def list_animal_cells(self, recording: ScoredRecording) -> Iterator[Cell]:
-        """Yield a recording's animals under the table's title for them, such as mouse_id.
-
-        A column of the annotations with that title takes precedence.
-        """
-        annotated_columns = {SUBJECT}
-        for observation in recording.observations:
-            annotated_columns.update(*observation.variables.values())
-        if self.subject_variable.casefold() in map(str.casefold, annotated_columns):
-            return
-        subject_keys = {*map(class_key, recording.list_stated_subjects())}
-        for _, cells in self._rows[recording.video] + self._rows[""]:
-            animal = self._animal_spellings[cells.get("subject", "")]
-            if cells.get("video") or class_key(animal) in subject_keys:
-                yield recording.video, self.subject_variable, animal
 
     def look_up_shared(self, video: str) -> dict[str, str]:
         """Return the values on which a recording's rows agree, for events of no animal."""
@@ -287,8 +268,6 @@ def list_cells(
             yield from table.list_cells(recording.video)
         yield from list_observation_cells(recording.video, recording.observations)
         stated = recording.list_stated_subjects()
-        if table and stated:
-            yield from table.list_animal_cells(recording)
         for subject in sorted(stated) or recording.observed.subjects:
             values = _read_annotated(recording.observations, subject, spellings)
             values |= {name: {text} for name, text in _look_up(table, recording, subject).items()}

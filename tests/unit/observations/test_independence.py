@@ -311,29 +311,15 @@ def test_the_training_report_warns_of_recordings_without_a_group(groups, is_warn
     assert ("group" in str(build_recording_page.notes(tested, ["rear"], Path()))) == is_warned
 
 
-@pytest.mark.parametrize("keys", [["video", "subject"], ["subject"]])
-def test_the_tables_title_for_the_subjects_names_the_units(mice, keys):
-    variables = mice[keys].drop_duplicates().rename(columns={"subject": "mouse_id"})
+def test_the_tables_title_for_the_subjects_is_refused_with_advice_that_works(mice):
+    variables = mice[:10][["video", "subject"]].rename(columns={"subject": "mouse_id"})
     events = pd.concat([mice, mice.assign(subject="stimulus")])
+    with pytest.raises(ConfigError, match="empty column subject"):
+        agreement(events, events, variables=variables, independent="mouse_id")
+    with pytest.raises(ConfigError, match="empty column subject"):
+        time_budget(events, variables=variables, independent="mouse_id")
 
-    compared = agreement(events, events, variables=variables, independent="mouse_id")
-
-    assert compared.attrs["totals"][0]["n_independent"] == 3
-
-
-def test_the_tables_subjects_are_case_insensitive(mice):
-    variables = mice[:10][["video"]].assign(mouse_id=[*"aAaAaabBcc"])
-
-    compared = agreement(mice, mice, variables=variables, independent="mouse_id")
-
-    assert compared.attrs["totals"][0]["n_independent"] == 3
-
-
-def test_an_annotated_column_outranks_the_tables_title_for_the_subjects(mice):
-    named = mice.assign(mouse_id=mice["subject"])
-    events = pd.concat([named, named.assign(subject="stimulus")])
-    variables = pd.DataFrame({"mouse_id": [*"abc", "stimulus"], "dose": "low"})
-
-    compared = agreement(events, events, variables=variables, independent="mouse_id")
+    variables.assign(subject="").to_csv("mice.csv", index=False)
+    compared = agreement(events, events, variables="mice.csv", independent="mouse_id")
 
     assert compared.attrs["totals"][0]["n_independent"] == 3

@@ -327,11 +327,13 @@ def _is_by_frame(layout: FrameLayout, head: Sequence[Row]) -> bool:
 
 
 def _has_only_repeating_labels(layout: FrameLayout, head: Sequence[Row]) -> bool:
-    """Recognise frames without a column of frames or times: no other data, and equal rows."""
+    """Return whether the rows have only labels and repeat, as in groom, groom, rear."""
     if layout.keys.keys() - {"frame"}:
         return False
-    others = [layout.header.cells.index(text) for text in layout.ignored if not _NOTES.match(text)]
-    if any(flag_of(row.cells[index]) is None for row in head for index in others):
+    ignored_indices = [
+        layout.header.cells.index(text) for text in layout.ignored if not _NOTES.match(text)
+    ]
+    if any(flag_of(row.cells[index]) is None for row in head for index in ignored_indices):
         return False
     distinct_rows = {tuple(row.cells[index] for index in layout.labels) for row in head}
     return len(distinct_rows) < len(head)

@@ -63,10 +63,12 @@ def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion
 def _is_settled(note: str, search: SearchRecord, recordings: Sequence[ScoredRecording]) -> bool:
     """Return whether the recordings that a search's warning concerns are fully marked."""
     videos = search.recordings_by_note.get(note) or _find_named_videos(note, recordings)
-    stems = {Path(video).stem for video in videos}  # They may have been moved or converted.
-    present = {Path(recording.video).stem for recording in recordings}
-    unmarked = {Path(recording.video).stem for recording in recordings if recording.needs_review}
-    return bool(stems) and stems <= present - unmarked
+    warned_stems = {Path(video).stem for video in videos}  # They may have been moved or converted.
+    present_stems = {Path(recording.video).stem for recording in recordings}
+    unreviewed_stems = {
+        Path(recording.video).stem for recording in recordings if recording.needs_review
+    }
+    return bool(warned_stems) and warned_stems <= present_stems - unreviewed_stems
 
 
 def _find_named_videos(note: str, recordings: Sequence[ScoredRecording]) -> list[str]:

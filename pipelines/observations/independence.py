@@ -14,7 +14,7 @@ from pipelines.annotations.variable_columns import is_missing_value
 from pipelines.io.errors import ConfigError, listed, option
 
 VIDEO, SUBJECT, GROUP = "video", "subject", "group"
-BORIS_OBSERVATION = "boris_observation"  # only of those that play several videos in sequence
+BORIS_OBSERVATION = "boris_observation"  # joins the videos that BORIS plays in sequence
 Cell = tuple[str, str, str]  # a video, a column, and one of its values there; "" is no value
 Column = Mapping[str, set[str]]  # the videos of each value
 
@@ -84,7 +84,10 @@ def list_columns(cells: Iterable[Cell]) -> set[str]:
 def check_column(
     independent: str, columns: Iterable[str], setting: str = "", subject_title: str = ""
 ) -> None:
-    """Refuse an unknown column. `subject_title` is the variables' title for the subjects."""
+    """Refuse a column that the study lacks.
+
+    `subject_title` is the column of `--variables` that is read as the subject, such as mouse_id.
+    """
     names = sorted({VIDEO, *columns})
     if not independent or independent.casefold() in map(str.casefold, names):
         return

@@ -25,14 +25,15 @@ def describe_reversed_sides(path: Path, lines: IntArray, boxes: FloatArray) -> I
 
 
 def describe_unknown_videos(
-    path: Path, video: Path, video_names: np.ndarray, boxes: FloatArray, own_boxes: FloatArray
+    path: Path, video: Path, video_names: np.ndarray, boxes: FloatArray, recording_boxes: FloatArray
 ) -> Iterator[str]:
     """Name the videos that don't exist, and have only cages that this recording lacks.
 
-    A recording in another folder has its cages where this one has, and so gets no warning.
+    If day1.mp4 has only the left cage, and dya1.mp4 only the right one, that is likely a typo.
+    A recording in another folder would have the left cage too, and gets no warning.
     """
     centres = (boxes[:, None, :2] + boxes[:, None, 2:]) / 2
-    is_inside = (own_boxes[:, :2] <= centres) & (centres <= own_boxes[:, 2:])
+    is_inside = (recording_boxes[:, :2] <= centres) & (centres <= recording_boxes[:, 2:])
     is_covered = np.any(is_inside.all(axis=2), axis=1)
     files = files_of_names({*video_names} - {*video_names[is_covered]}, video, path)
     if unknown := sorted(name for name, file in files.items() if not file):

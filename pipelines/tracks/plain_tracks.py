@@ -185,10 +185,12 @@ def _read_rows(
         is_kept &= subjects != ""
     if not (is_sleap and any(subjects)):
         is_seen = is_kept & ~np.isnan(boxes[:, 0])
-        others = [name for name in titles if name and name not in columns.used]
+        unused_columns = [name for name in titles if name and name not in columns.used]
         arrays = lines, subjects, nodes, frames, boxes
         _check_unique(
-            path, _advise_on_repeats(others, is_fixed), *(array[is_seen] for array in arrays)
+            path,
+            _advise_on_repeats(unused_columns, is_fixed),
+            *(array[is_seen] for array in arrays),
         )
     tracks = by_row(path, subjects[is_kept].tolist(), frames[is_kept], boxes[is_kept])
     if is_fixed:

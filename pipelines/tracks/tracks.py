@@ -48,7 +48,7 @@ class TrackHeader(NamedTuple):
     videos: tuple[str, ...] = ()  # video paths stored in the track file
     is_in_pixels: bool = True  # False for 3D and physical units
     is_readable: bool = True  # False if reading it only explains why it is refused
-    is_fixed: bool = False  # as in `Tracks`
+    is_fixed: bool = False  # as in `Tracks`; unset for *boxes.csv, which `track_header` never opens
 
 
 class Request(NamedTuple):

@@ -107,7 +107,7 @@ def list_boxes(root: Path, options: AvaOptions) -> list[listing.ActionBox]:
     for path in paths[5:]:
         # Boxes in validation movies would count as ground truth.
         movies = {row.video for row in train}
-        detected = [row for row in _read_detected(path, MIN_SCORE) if row.video in movies]
+        detected = [row for row in read_detected(path, MIN_SCORE) if row.video in movies]
         if not detected:
             raise DatasetError(
                 f"{path}: expected boxes in the training movies with a score of {MIN_SCORE} or "
@@ -140,7 +140,7 @@ def list_test_boxes(
     lists_empty_frames = any(len(row.numbers) == 1 for row in annotated)
     excluded = {row.key_frame for row in _read_rows(paths[3], EXCLUDED)}
     boxes = set()
-    for row in _read_detected(path, min_score):
+    for row in read_detected(path, min_score):
         if row.video not in movies or row.numbers[0] < options.first_second:
             continue
         if row.key_frame in excluded or (lists_empty_frames and row.key_frame not in key_frames):
@@ -181,7 +181,7 @@ class _Row(NamedTuple):
         return self.video, self.numbers[0]
 
 
-def _read_detected(path: Path, min_score: float) -> Iterator[_Row]:
+def read_detected(path: Path, min_score: float) -> Iterator[_Row]:
     """Yield a detector's confident boxes in the columns of `BOXES`, with the person -1."""
     for row in _read_rows(path, DETECTED):
         if len(row.numbers) == 1 or row.numbers[-1] < min_score:

@@ -53,3 +53,32 @@ def test_a_module_that_was_split_keeps_its_names(former, name, today):
     function = getattr(importlib.import_module(f"pipelines.{former}"), name)
 
     assert function.__module__ == f"pipelines.{today}"
+
+
+def test_the_loaders_of_release_011_yield_todays_batches():
+    import torch
+
+    from pipelines.clips import clip_dataset, loader
+
+    dataset = [{"rgb": torch.full((2,), number)} for number in range(4)]
+    batches = [[3, 0], [1, 2]]
+
+    former = clip_dataset.build_loader(dataset, batches, clip_dataset.num_workers(), seed=0)
+    assert [batch["rgb"].tolist() for batch in former] == [
+        batch["rgb"].tolist() for batch in loader.load_batches(dataset, batches, 0)
+    ]
+    views = clip_dataset.build_view_loader(dataset, 0, keys=[2, 1])
+    assert [item["rgb"].tolist() for item in views] == [[2, 2], [1, 1]]
+
+
+def test_person_boxes_are_read_as_in_release_011(tmp_path):
+    from pipelines.action_boxes.detect_actions import read_person_boxes
+
+    path = tmp_path / "boxes.csv"
+    path.write_text("a,0902,-0.01,0.2,0.5,0.9,,0.95\na,0902,0.1,0.2,0.3,0.4,,0.5\n")
+
+    boxes = read_person_boxes(path, "ava", 0.9)
+
+    assert {key: value.tolist() for key, value in boxes.items()} == {
+        ("ava/a", 902): [[0, 0.2, 0.5, 0.9]]
+    }

@@ -6,7 +6,8 @@ from pathlib import Path
 
 from pipelines.io.atomic import digest_of, file_digest
 from pipelines.io.errors import ContractError
-from pipelines.io.former_outputs import digest_path
+from pipelines.io.forcing import SHARD_PATTERN, is_shard, shard_tokens
+from pipelines.io.former_outputs import INPUTS, digest_path
 from pipelines.io.parquet import table_digest
 from pipelines.io.provenance import sampled_digest
 
@@ -15,11 +16,24 @@ def content_digest(paths: Iterable[Path]) -> str:
     return digest_of(" ".join(map(_digest, paths)).encode())
 
 
+def identity(path: Path) -> str:
+    """Return a text that stays the same if other code makes a file again from the same inputs."""
+    record = digest_path(path, INPUTS)
+    if path.suffix != ".h5" or not record.is_file():
+        return _digest(path)
+    if is_shard(path):
+        return "".join([record.read_text("utf-8"), *shard_tokens([path])])
+    from pipelines.io.hdf5 import arrays_digest
+
+    with suppress(ContractError):  # The command that reads a damaged file explains it.
+        return arrays_digest(path)
+    return file_digest(path)
+
+
 def _digest(path: Path) -> str:
     if path.suffix == ".parquet":
-        with suppress(ContractError):  # The command that reads a damaged table explains it.
+        with suppress(ContractError):
             return table_digest(path)
-    if path.match("shard-*.h5") and digest_path(path).is_file():
-        # Hashing a shard's gigabytes would keep a GPU waiting, and its own inputs determine it.
+    if path.match(SHARD_PATTERN) and digest_path(path).is_file():  # Legacy (0.12).
         return digest_path(path).read_text("utf-8") + sampled_digest(path)
     return file_digest(path)

@@ -18,13 +18,15 @@ RESULTS = Path("results")
 FORMER = RESULTS / "former"
 # A version's folder is named by the time at which its job finished.
 VERSION_FORMAT, VERSION_PATTERN = "%Y-%m-%d_%H%M%S", "????-??-??_??????"
-# Files of a version beside the outputs.
-DIGEST, LOG, BENCHMARK = ".digest", ".log", ".benchmark"
+# Files of a version beside the outputs. `INPUTS` has the digest of a job's whole inputs, and
+# `DIGEST` that of a training's own videos and labels. Legacy (0.12): all jobs wrote `DIGEST`.
+INPUTS, DIGEST, LOG, BENCHMARK = ".inputs", ".digest", ".log", ".benchmark"
+RECORDS = INPUTS, DIGEST
 
 
-def digest_path(output: Path) -> Path:
+def digest_path(output: Path, kind: str = DIGEST) -> Path:
     """Return the file with the digest of the inputs from which a job's first output was made."""
-    return output.with_name(f".{output.name}{DIGEST}")
+    return output.with_name(f".{output.name}{kind}")
 
 
 class FormerOutputs:
@@ -47,10 +49,14 @@ class FormerOutputs:
             return []
         return sorted(self._folder.glob(VERSION_PATTERN))
 
-    def record(self, digest: str) -> None:
+    def record(self, digest: str, kind: str = DIGEST) -> None:
         """Record from what the present outputs were made."""
         if self._first.is_relative_to(RESULTS):
-            write_text(digest_path(self._first), digest)
+            write_text(digest_path(self._first, kind), digest)
+
+    def forget(self) -> None:
+        for kind in RECORDS:
+            digest_path(self._first, kind).unlink(missing_ok=True)
 
     def keep(self, reports: Mapping[str, Path], is_network: bool) -> None:
         """Keep the present outputs as a version, with `reports` such as the job's `LOG`.
@@ -71,30 +77,44 @@ class FormerOutputs:
             _copy(file, kept)
         copied = dict(reports)
         if all(output.is_file() for output in self._outputs):
-            copied[DIGEST] = digest_path(self._first)  # Last, since it marks a whole version.
+            # Last, since they mark a whole version.
+            copied |= {kind: digest_path(self._first, kind) for kind in RECORDS}
         for name, file in copied.items():
             with suppress(FileNotFoundError):
-                shutil.copyfile(file, version / name)
+                _copy(file, version / name)
 
-    def find(self, digest: str) -> Path | None:
-        """Return the latest whole version that was made from inputs with this digest."""
-        for version in reversed(self.versions()):
-            files = [Path(DIGEST), *(output.relative_to(self._base) for output in self._outputs)]
-            is_whole = all((version / file).is_file() for file in files)
-            if is_whole and (version / DIGEST).read_text("utf-8") == digest:
-                return version
-        return None
+    def recorded(self, kind: str) -> dict[str, Path]:
+        """Return the latest whole version for each digest of this kind."""
+        files = [Path(kind), *(output.relative_to(self._base) for output in self._outputs)]
+        return {
+            (version / kind).read_text("utf-8"): version
+            for version in self.versions()
+            if all((version / file).is_file() for file in files)
+        }
+
+    def find(self, digest: str, kind: str = DIGEST) -> Path | None:
+        return self.recorded(kind).get(digest)
 
     def restore(self, version: Path) -> None:
         for file in filter(Path.is_file, version.rglob("[!.]*")):
             output = self._base / file.relative_to(version)
             if not _link(file, output):
                 _copy(file, output)
-        self.record((version / DIGEST).read_text("utf-8"))
+        for kind in RECORDS:
+            with suppress(FileNotFoundError):
+                _copy(version / kind, digest_path(self._first, kind))
 
     def prevent_reuse(self) -> None:
         for version in self.versions():
-            (version / DIGEST).unlink(missing_ok=True)
+            for kind in RECORDS:
+                (version / kind).unlink(missing_ok=True)
+
+    def remove_restored(self) -> None:
+        """Remove the version that a finished job has restored, even if its output was temporary."""
+        for kind in RECORDS:
+            with suppress(FileNotFoundError):
+                if version := self.find(digest_path(self._first, kind).read_text("utf-8"), kind):
+                    remove_version(version)
 
     def remove_duplicates(self) -> None:
         """Remove the versions that equal the present outputs."""
@@ -128,5 +148,9 @@ def _link(source: Path, target: Path) -> bool:
 
 
 def _copy(source: Path, target: Path) -> None:
+    """Copy a file with its time, which for a record is the time at which its job computed."""
+    status = source.stat()
     with atomic_path(target) as partial:
         shutil.copyfile(source, partial)
+        with suppress(PermissionError):  # Some network drives refuse it.
+            os.utime(partial, ns=(status.st_atime_ns, status.st_mtime_ns))

@@ -4,6 +4,7 @@ A `...Layout` class next to each writer declares the file's contents for docs/ar
 tests/contract. Fields of the form `Annotated[dtype, "axes"]` are datasets; others are attributes.
 """
 
+import hashlib
 import json
 import os
 from collections.abc import Iterator, Mapping, Sequence
@@ -94,6 +95,16 @@ def open_checked(path: Path, artifact: str, version: int, rule: str) -> Iterator
                 f"{identity[1]}; {remedy(rule)}"
             )
         yield source
+
+
+def arrays_digest(path: Path) -> str:
+    """Hash the datasets of a small file, such as a Fisher encoder, without its provenance."""
+    digest = hashlib.sha256()
+    with damaged_as_contract_error(path, ""), h5py.File(path, "r") as source:
+        for name, dataset in source.items():
+            digest.update(f"{name} {dataset.shape} {dataset.dtype}".encode())
+            digest.update(dataset[()].tobytes())
+    return digest.hexdigest()
 
 
 def fixed_length_text(text: str) -> np.ndarray[Any, Any]:

@@ -8,6 +8,7 @@ from typing import Any
 
 from pipelines.costs.durations import duration
 from pipelines.io.errors import ConfigError, listed
+from pipelines.io.forcing import REQUESTS, request_path
 from pipelines.io.former_outputs import FORMER, digest_path
 from pipelines.plan.job import Snakemake
 from pipelines.plan.key_names import config_key
@@ -18,7 +19,6 @@ from pipelines.settings.sections import as_yaml, canonical
 
 # For repeated work that took less than this, only changed settings are worth a message.
 LEAST_SECONDS = 600.0
-SECONDS_TO_ASK = 3600.0
 FREEZE = "add --rerun-triggers mtime input to `snakemake` or `motion make`"
 MAX_KEYS, MAX_VALUES, MAX_VALUE_LENGTH = 24, 4, 80
 # `learn_classifiers` and `detect_actions` derive these from their datasets; no user sets them.
@@ -29,11 +29,17 @@ def describe_repeated_work(
     stages: Stages, jobs: Sequence[Snakemake], rows: Sequence[RowSettings] = ()
 ) -> str:
     """Return a warning if the jobs repeat finished work, or else ""."""
-    return "\n".join([*_describe_new_settings(stages, jobs, rows), *_describe_new_inputs(jobs)])
+    lines = [*_describe_new_settings(stages, jobs, rows), *_describe_new_inputs(jobs)]
+    if rules := sorted({job.rule.name for job in jobs if is_still_forced(job)}):
+        lines.append(
+            f"An unfinished run has forced jobs of {listed(rules, MAX_VALUES)}, which are "
+            f"computed now. To cancel that, stop this run and delete {REQUESTS.as_posix()}/."
+        )
+    return "\n".join(lines)
 
 
-def overwrites_hours(jobs: Iterable[Snakemake]) -> bool:
-    return sum(_overwritten_seconds(jobs).values()) >= SECONDS_TO_ASK
+def is_still_forced(job: Snakemake) -> bool:
+    return bool(job.output) and request_path(job.output[0]).exists()
 
 
 def _describe_new_settings(
@@ -83,8 +89,8 @@ def _describe_new_inputs(jobs: Sequence[Snakemake]) -> list[str]:
         )
     if unrecorded := [path.as_posix() for path in finished if not digest_path(path).exists()]:
         lines.append(
-            f"Networks of release 0.11 or earlier have no record of their videos, and are trained "
-            f"again: {listed(unrecorded, 1)}."
+            "Networks of release 0.11 or earlier have no record of their videos, and are trained "
+            f"again after any change of their dataset: {listed(unrecorded, 1)}."
         )
     return lines
 

@@ -1,20 +1,28 @@
-"""Keep the outputs that a run would overwrite, and reuse them if their inputs are unchanged.
+"""Run an expensive job, or restore its former outputs if its inputs are unchanged.
 
 Snakemake starts every job after one that has run, even if that wrote the same content again.
+`output_keeper.py` has kept the former outputs.
 """
 
 import csv
-import logging
-from collections.abc import Callable, Container, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 from pipelines.io.atomic import digest_of
-from pipelines.io.content import content_digest
-from pipelines.io.former_outputs import BENCHMARK, LOG, FormerOutputs, digest_path, remove_version
+from pipelines.io.content import content_digest, identity
+from pipelines.io.forcing import add_tokens, is_shard, new_token, request_path, shard_tokens
+from pipelines.io.former_outputs import (
+    BENCHMARK,
+    DIGEST,
+    INPUTS,
+    LOG,
+    FormerOutputs,
+    digest_path,
+    remove_version,
+)
 from pipelines.plan.job import Snakemake
-from pipelines.runner.jobs import single_jobs
 
 # The expensive rules that read their inputs whole. A training reads only some videos of its shards,
 # so it compares them itself: see `pipelines.training.training_data`.
@@ -26,6 +34,10 @@ REUSABLE_RULES = {
 }
 # Inputs that only tell Snakemake when to start a job, and that come and go.
 UNREAD_INPUTS = ("download", "stand_in")
+# A training's inputs that its shards determine, or that only its monitor reads.
+DERIVED_INPUTS = ("index", "edge_index", "watched_manifest", "watched_index", "watched_frames")
+# The outputs' folder is named by the settings, and the others don't affect the result.
+UNHASHED_PARAMS = ("settings", "root", "monitor", "torchrun")
 REUSED = "reused the former result, since the content of its inputs is unchanged"
 
 JobVariables = Mapping[str, Any]  # The names that a rule's command can use, such as `input`.
@@ -36,79 +48,77 @@ def is_training(rule: Snakemake) -> bool:
     return bool(rule.output.get("history"))
 
 
-class OutputKeeper(logging.Handler):
-    """Log handler that keeps the outputs of some rules' jobs just before they start.
-
-    Not all jobs are known when the run begins: Snakemake plans further ones after a checkpoint.
-    """
-
-    def __init__(self, workflow: Snakemake, rules: Container[Snakemake]) -> None:
-        super().__init__()
-        self._workflow, self._rules = workflow, rules
-        self._kept: dict[Snakemake, FormerOutputs] = {}  # By job.
-
-    def emit(self, record: logging.LogRecord) -> None:
-        if getattr(record, "event", None) != "job_started":
-            return
-        for job in single_jobs(self._workflow.scheduler.running):
-            if job.rule in self._rules and job not in self._kept:
-                self._keep(job)
-
-    def _keep(self, job: Snakemake) -> None:
-        former = self._kept[job] = FormerOutputs(job.output)
-        if Path(job.output[0]).is_file():
-            reports = {LOG: Path(job.log[0]), BENCHMARK: Path(job.benchmark)}
-            former.keep(reports, is_training(job.rule))
-        if _is_forced(self._workflow, job):
-            former.prevent_reuse()
-
-    def remove_duplicates(self) -> None:
-        """Leave only the outputs that were replaced or deleted."""
-        for former in self._kept.values():
-            former.remove_duplicates()
-
-
-def _is_forced(workflow: Snakemake, job: Snakemake) -> bool:
-    """Return whether the command line forces a job. Snakemake also forces interrupted ones."""
-    dag, settings = workflow.dag, workflow.dag_settings
-    if job.rule in dag.forcerules:
-        return True
-    may_force_files = settings.forcetargets or settings.forcerun
-    return bool(may_force_files) and not dag.forcefiles.isdisjoint(job.output)
-
-
 def run_or_reuse(run: RunJob, rule: Snakemake, job: JobVariables) -> None:
     """Run a job of `REUSABLE_RULES`, unless a former version has the same inputs."""
-    former, digest = FormerOutputs(job["output"]), _input_digest(job)
-    digest_path(Path(job["output"][0])).unlink(missing_ok=True)
-    if version := former.find(digest):
-        former.restore(version)
-        _restore_reports(version, job)
-        return
-    run(rule, job)
-    former.record(digest)
-    for version in former.versions():  # The disk may have no room for all shards twice.
-        remove_version(version)
+    digest = inputs_digest(job["input"], job["params"])
+    with _reusable_outputs(job) as former:
+        if version := former.find(digest, INPUTS) or _find_legacy(former, job):
+            _restore(former, version, job)
+            if former.find(digest, INPUTS) is None:
+                former.record(digest, INPUTS)
+            return
+        run(rule, job)
+        former.record(digest, INPUTS)
+        for version in former.versions():  # The disk may have no room for all shards twice.
+            remove_version(version)
 
 
 def run_training(run: RunJob, rule: Snakemake, job: JobVariables) -> None:
     """Run a training, whose command may restore a former network."""
-    record = digest_path(Path(job["output"][0]))
-    record.unlink(missing_ok=True)
-    run(rule, job)
-    with suppress(FileNotFoundError):  # It could not identify its videos.
-        if version := FormerOutputs(job["output"]).find(record.read_text("utf-8")):
-            _restore_reports(version, job)
+    with _reusable_outputs(job) as former:
+        adopted = former.recorded(INPUTS)  # Legacy (0.11): see legacy_digests.py.
+        if adopted and (version := adopted.get(inputs_digest(job["input"], job["params"]))):
+            _restore(former, version, job)
+            return
+        run(rule, job)
+        with suppress(FileNotFoundError):  # It could not identify its videos.
+            if version := former.find(digest_path(Path(job["output"][0])).read_text("utf-8")):
+                _restore_reports(version, job)
 
 
-def _input_digest(job: JobVariables) -> str:
-    paths: list[str] = []
-    for name, files in job["input"].items():
-        if name not in UNREAD_INPUTS:
-            paths += [files] if isinstance(files, str) else files
-    # The outputs' folder is named by the settings, and the root only locates the videos.
-    params = [value for name, value in job["params"].items() if name not in ("settings", "root")]
-    return digest_of(f"{content_digest(map(Path, paths))} {params}".encode())
+@contextmanager
+def _reusable_outputs(job: JobVariables) -> Iterator[FormerOutputs]:
+    """Yield a job's former outputs, none of which a forced job can reuse; then record tokens."""
+    former, output = FormerOutputs(job["output"]), job["output"][0]
+    former.forget()
+    tokens = shard_tokens(read_inputs(job["input"]))
+    if request_path(output).exists():
+        former.prevent_reuse()
+        tokens.append(new_token())
+    yield former
+    if is_shard(Path(output)):
+        add_tokens(Path(output), tokens)
+    request_path(output).unlink(missing_ok=True)
+
+
+def read_inputs(inputs: Snakemake) -> Iterator[Path]:
+    """Yield the input files on whose content a job's result depends."""
+    for name, files in inputs.items():
+        if name not in UNREAD_INPUTS + DERIVED_INPUTS:
+            yield from map(Path, [files] if isinstance(files, str) else files)
+
+
+def inputs_digest(
+    inputs: Snakemake, params: Snakemake, identify: Callable[[Path], str] = identity
+) -> str:
+    return _with_params(" ".join(map(identify, read_inputs(inputs))), params)
+
+
+def _find_legacy(former: FormerOutputs, job: JobVariables) -> Path | None:
+    """Legacy (0.12): find a version by that release's digest, which depends on files' stamps."""
+    if not former.recorded(DIGEST):
+        return None
+    return former.find(_with_params(content_digest(read_inputs(job["input"])), job["params"]))
+
+
+def _with_params(content: str, params: Snakemake) -> str:
+    values = [value for name, value in params.items() if name not in UNHASHED_PARAMS]
+    return digest_of(f"{content} {values}".encode())
+
+
+def _restore(former: FormerOutputs, version: Path, job: JobVariables) -> None:
+    former.restore(version)
+    _restore_reports(version, job)
 
 
 def _restore_reports(version: Path, job: JobVariables) -> None:

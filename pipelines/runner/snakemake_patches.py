@@ -51,16 +51,33 @@ def turn_off_trigger(trigger: str, rules: Collection[Snakemake]) -> None:
 
     Snakemake's --rerun-triggers applies to all rules, and an importing workflow has its own.
     """
+    _replace_check(f"{trigger}_changed", lambda job: () if job.rule in rules else None)
+
+
+def treat_as_incomplete(is_unfinished: Callable[[Snakemake], bool]) -> None:
+    """Make --rerun-incomplete start these jobs, even if their outputs are old or missing.
+
+    Snakemake forgets --forcerun with its run, and makes a missing file only if a job needs it.
+    """
+
+    async def outputs(job: Snakemake) -> list[Snakemake]:
+        return [*job.output]
+
+    _replace_check("incomplete", lambda job: outputs(job) if is_unfinished(job) else None)
+
+
+def _replace_check(name: str, answer: Callable[[Snakemake], object]) -> None:
+    """Let `answer(job)` decide one of the checks of a job's metadata, unless it returns None."""
     from snakemake import persistence
 
-    name = f"{trigger}_changed"
     _signature(getattr(persistence, "PersistenceBase", None), name, "job")
     original = getattr(persistence.PersistenceBase, name)
 
-    def changed_outputs(self: Snakemake, job: Snakemake, *args: object, **kwargs: object) -> object:
-        return () if job.rule in rules else original(self, job, *args, **kwargs)
+    def check(self: Snakemake, job: Snakemake, *args: object, **kwargs: object) -> object:
+        outputs = answer(job)
+        return original(self, job, *args, **kwargs) if outputs is None else outputs
 
-    setattr(persistence.PersistenceBase, name, changed_outputs)
+    setattr(persistence.PersistenceBase, name, check)
 
 
 def replace_log_handler(

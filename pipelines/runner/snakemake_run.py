@@ -25,7 +25,7 @@ from snakemake.settings.enums import RerunTrigger
 from pipelines.costs import device_memory, forecast
 from pipelines.costs.loader_memory import shared_memory_warning
 from pipelines.costs.schedule import Demand, Resources
-from pipelines.io import memory_budget, shared_imports
+from pipelines.io import forcing, memory_budget, shared_imports
 from pipelines.io.atomic import check_closed, check_path_length, explained_full_disk
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import project_folder
@@ -47,11 +47,11 @@ from pipelines.runner.file_times import recording_times, restore_times
 from pipelines.runner.installation import check_commands
 from pipelines.runner.jobs import run_job, single_jobs
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
+from pipelines.runner.output_keeper import OutputKeeper
 from pipelines.runner.repeated_work import (
-    FREEZE,
     describe_repeated_work,
     describe_unfrozen_work,
-    overwrites_hours,
+    is_still_forced,
 )
 from pipelines.runner.slurm import Cluster, check_nodes, pass_on_slurm_conf
 from pipelines.runner.slurm_queue import Queue
@@ -153,6 +153,8 @@ class SnakemakeRun:
         for name in reuse.UNREAD_INPUTS:
             with_optional_inputs |= {rule for rule in rules if rule.input.get(name)}
         patches.turn_off_trigger("input", with_optional_inputs)
+        if not self._is_child and any(forcing.REQUESTS.glob("*")):
+            patches.treat_as_incomplete(is_still_forced)
 
     @stopping()
     def execute(
@@ -191,7 +193,7 @@ class SnakemakeRun:
                 return
             stack.enter_context(self._configuration.snapshot(workflow))
             if executor.name != "touch":
-                keeper = reuse.OutputKeeper(workflow, self._reusing_rules)
+                keeper = OutputKeeper(workflow, self._reusing_rules)
                 self._log.listeners.append(keeper)
                 self._while_jobs_run.callback(keeper.remove_duplicates)
             if executor.name == "slurm":
@@ -289,21 +291,14 @@ class SnakemakeRun:
             check_commands(re.findall(r"pipelines[\w.]+", " ".join(j.shellcmd for j in commands)))
             self._while_jobs_run.enter_context(shared_imports.serving(self._environment))
         self._explain_edits(waiting)
-        if not self._workflow.touch:
-            if self._workflow.local_exec:
-                self._announce()
-            self._confirm_overwriting(waiting)
+        if self._workflow.local_exec and not self._workflow.touch:
+            self._announce()
         self._plan.stages.remember_start()
         if not self._terminal:
             return
         # On a signal, Snakemake would wait for running jobs, and training can take days.
         for number in stop_signals():
             signal.signal(number, self._end_quietly)
-
-    def _confirm_overwriting(self, jobs: list[Snakemake]) -> None:
-        terminal = self._terminal
-        if terminal and overwrites_hours(jobs) and not terminal.confirm("Update this work?"):
-            stop(f"Not started. To ignore your edits and keep using the finished work, {FREEZE}")
 
     def _check_networks(self) -> None:
         """Stop if the GPU is unusable or too small, or if a user's code or checkpoint is wrong."""

@@ -2,7 +2,7 @@
 
 It consumes Snakemake's log records that have an `event`; Snakemake's own log file stays complete.
 Without a terminal, it prints a plain line when a job starts and when it ends. Jobs that finish
-within seconds are only counted, unless they log a score or a warning.
+within seconds are only counted, unless they were reused, or log a score or a warning.
 """
 
 import logging
@@ -32,6 +32,7 @@ from pipelines.io.progress import LOG_SECONDS, RESUMED, WAITS_FOR_DATA, Logged, 
 from pipelines.plan.stage import ADDRESS, SETTINGS, Stage, Stages
 from pipelines.plan.training import parse_teacher
 from pipelines.runner.jobs import COMMAND_FAILED
+from pipelines.runner.reuse import REUSED
 from pipelines.settings.methods import METHOD_NAMES
 
 # Display names of rules; braces hold wildcards.
@@ -212,9 +213,15 @@ class RunningJob:
         )
         return logged._replace(done=done, seconds_left=round(logged.seconds_left - passed))
 
+    def _log_text(self) -> str:
+        return self.log.read_text("utf-8", errors="replace") if self.log.is_file() else ""
+
+    def was_reused(self) -> bool:
+        return self._log_text().rstrip().endswith(REUSED)
+
     def outcome(self) -> tuple[str, list[str]]:
         """Return the test scores as a suffix for the job's name, and the first warnings."""
-        text = self.log.read_text("utf-8", errors="replace") if self.log.is_file() else ""
+        text = self._log_text()
         measured = re.findall(r"top-1 [\d.]+ % on \d+ test videos", text)
         if recalls := re.findall(r"R@\d+ [\d.]+ %", text):
             measured = [", ".join(recalls)]
@@ -249,7 +256,7 @@ class Terminal(logging.Handler):
         self._waiting: Counter[str] = Counter()
         self._ended: defaultdict[str, list[float]] = defaultdict(list)
         self._failed: set[int] = set()
-        self._num_jobs = self._num_gathering = self._most_at_once = 0
+        self._num_jobs = self._num_gathering = self._most_at_once = self._num_reused = 0
         self._started, self._has_ended = time.monotonic(), Event()
         self._live = Live(
             get_renderable=self._now, console=console, refresh_per_second=1, transient=True
@@ -288,7 +295,8 @@ class Terminal(logging.Handler):
             return "Nothing to be done: everything is up to date."
         # Planned jobs are skipped if their inputs turn out to be unchanged.
         jobs = "1 job" if self._num_done == 1 else f"{self._num_done} jobs"
-        return f"{jobs} done in {duration(time.monotonic() - self._started)}."
+        reused = f", {self._num_reused} reused" if self._num_reused else ""
+        return f"{jobs} done in {duration(time.monotonic() - self._started)}{reused}."
 
     def running_jobs(self) -> list[RunningJob]:
         """Return the running jobs, oldest first."""
@@ -376,10 +384,21 @@ class Terminal(logging.Handler):
         self._say_news(job)
         self._ended[job.rule].append(job.seconds)
         result, warnings = job.outcome()
-        if result or warnings or job.seconds >= QUICK_SECONDS:
+        if job.was_reused():
+            self._say_reused(job)
+        elif result or warnings or job.seconds >= QUICK_SECONDS:
             self.say(f"{self._ending('done', job)}{result}")
         for warning in warnings:
             self.say(f"  {warning}", "yellow")
+
+    def _say_reused(self, job: RunningJob) -> None:
+        self._num_reused += 1
+        self.say(self._ending("reused", job))
+        if self._num_reused == 1:
+            self.say(
+                "  What it reads is unchanged. To compute such a job anyway, force its rule with "
+                f"`snakemake` or `motion make`: --forcerun {job.rule}"
+            )
 
     def _fail(self, fields: Fields) -> None:
         job = self._jobs.pop(fields["jobid"], None)

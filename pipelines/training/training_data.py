@@ -8,6 +8,7 @@ import msgspec
 
 from pipelines.io.atomic import digest_of
 from pipelines.io.content import content_digest
+from pipelines.io.forcing import folder_tokens
 from pipelines.training.clip_sources import ClipArguments
 from pipelines.video.decoded_content import read_video_contents
 
@@ -44,4 +45,5 @@ def data_digest(args: ClipArguments, samples: Samples, classes: Sequence[str]) -
         elif name not in TABLES | MONITOR:
             files += paths
     described = [samples, used, classes, sorted(folders), content_digest(files)]
+    described += folder_tokens(map(Path, folders))
     return digest_of(msgspec.json.encode(described))

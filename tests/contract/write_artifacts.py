@@ -195,8 +195,9 @@ Other files:
 - `results/data/{dataset}/videos/` holds the videos of the built-in datasets.
 - `results/settings/` holds the settings of results with a fixed path. A job runs again when its
   file here changes. To move a project, copy all of `results/` with its links and file times.
-- `results/former/` holds [replaced networks](reruns.md#former-networks). `.NAME.digest` beside an
-  expensive file identifies the content that it was made from.
+- `results/former/` holds [replaced networks](reruns.md#former-networks). `.NAME.inputs` or
+  `.NAME.digest` beside an expensive file identifies the content that it was made from.
+  `results/settings/forced_*/` records [what was forced](reruns.md#compute-anyway).
 - `results/.{target}_scores.json` holds the scores that the report shows as "92 % last time".
 - `history.csv`, `steps.csv`, `tensorboard/` and `batch.png` beside a training's history are its
   [live curves and its first batch](figures.md#training-curves).

@@ -5,6 +5,7 @@ A project's `edits` name its methods. Each returns patterns of the trainings tha
 
 import json
 import shutil
+from contextlib import contextmanager
 
 import cv2
 import numpy as np
@@ -23,6 +24,11 @@ class Project:
     trainings = ()  # Patterns of trained weights.
     extractions = ()  # Patterns of other expensive files.
 
+    @property
+    def forcible(self):
+        """Return the options that force jobs, each with patterns of the files that it may renew."""
+        return {(): (), ("--force",): self.trainings + self.extractions}
+
     def __init__(self, folder, rng):
         self.folder, self.rng = folder, rng
         folder.mkdir(exist_ok=True)
@@ -36,6 +42,13 @@ class Project:
     def make(self):
         answer = self.motion(*self.command)
         assert answer.returncode == 0, answer.stdout
+
+    @contextmanager
+    def adding(self, *options):
+        command = self.command
+        self.command += options
+        yield
+        self.command = command
 
     def fresh(self, folder):
         project = type(self)(folder, self.rng)
@@ -195,6 +208,18 @@ class Table5(Project):
         f"results/motion/flow/{HASH}/*/*.h5",
         f"results/clustering/features/{HASH}/*/*/*.h5",
     )
+
+    @property
+    def forcible(self):
+        _, flow, features = self.extractions
+        return {
+            (): (),
+            ("--forcerun", "probe_videos", "build_manifest"): (),
+            ("--forcerun", "decode_frames"): self.trainings + self.extractions,
+            ("--forcerun", "extract_flow"): (TEACHER, flow, features),
+            ("--forcerun", "extract_features"): (features,),
+            ("--forcerun", "self_train"): (STUDENT,),
+        }
 
     def create(self, **compute):
         target = {"preset": "smoke", "splits": ["split1"], "methods": ["motionfit"]}

@@ -20,15 +20,25 @@ import psutil
 import pytest
 from safetensors.numpy import load_file
 
+from pipelines.io.forcing import REQUESTS
 from pipelines.models.weights import load_stored_model
 from pipelines.runner.machine import RUN
+from pipelines.runner.reuse import REUSABLE_RULES, REUSED
 from tests.workflow.conftest import once
-from tests.workflow.edited_projects import FINETUNED, STUDENT, Clips, Recordings, Table5
+from tests.workflow.edited_projects import (
+    FINETUNED,
+    HASH,
+    STUDENT,
+    TEACHER,
+    Clips,
+    Recordings,
+    Table5,
+)
 from tests.workflow.workspace import REPOSITORY, environment
 
 pytestmark = pytest.mark.slow
 
-SEEDS = os.environ.get("EDIT_SEEDS", "2").split()
+SEEDS = os.environ.get("EDIT_SEEDS", "1").split()
 NUM_ROUNDS, EDITS_PER_ROUND = 2, 2
 
 
@@ -51,7 +61,7 @@ def finished(tmp_path_factory, tmp_path):
 
 @contextmanager
 def repeating_only(project, *trainings):
-    """Fail if another training runs, or an expensive file is computed again to the same bytes."""
+    """Fail if another training runs, or another expensive file gets the same bytes again."""
     with tempfile.TemporaryDirectory(dir=project.folder.parent) as folder:
         paths = project.files(*project.trainings, *project.extractions)
         before = {path: Path(folder, str(number)) for number, path in enumerate(paths)}
@@ -61,7 +71,9 @@ def repeating_only(project, *trainings):
         yield
         rewritten = [path for path in paths if path.exists() and not path.samefile(before[path])]
         assert {*rewritten} & {*project.files(*project.trainings)} <= {*project.files(*trainings)}
-        for path in {*rewritten} & {*project.files(*project.extractions)}:
+        for path in {*rewritten} & {*project.files(*project.extractions)} - {
+            *project.files(*trainings)
+        }:
             assert path.read_bytes() != before[path].read_bytes(), path
 
 
@@ -104,12 +116,18 @@ def test_a_sequence_of_edits(finished, kind, seed):
     project = finished(kind, seed)
     for number in range(NUM_ROUNDS):
         edits = project.rng.sample(project.edits, EDITS_PER_ROUND)
-        sys.stdout.write(f"{edits}\n")
         affected = [pattern for edit in edits for pattern in getattr(project, edit)()]
-        with repeating_only(project, *affected):
-            if number == int(seed) % NUM_ROUNDS:
-                interrupt_at_random(project)
-            project.make()
+        is_interrupted = number == int(seed) % NUM_ROUNDS
+        forced = project.rng.choice([*project.forcible][1:]) if number == NUM_ROUNDS - 1 else ()
+        sys.stdout.write(f"{edits} {forced}\n")
+        with repeating_only(project, *affected, *project.forcible[forced]):
+            with project.adding(*forced):
+                if is_interrupted:
+                    interrupt_at_random(project)
+                else:
+                    project.make()
+            if is_interrupted:
+                project.make()
         # After each round, since the next edit may repair a stale result.
         assert_equals_fresh(project)
 
@@ -134,9 +152,10 @@ def test_a_model_follows_its_classes_and_a_stale_one_is_repaired(finished):
     assert project.results() == corrected
 
 
-def answer_in_terminal(project, answer):
+def run_in_terminal(project):
+    """Return what the command shows in a terminal whose user says no to any question."""
     keyboard, terminal = os.openpty()
-    os.write(keyboard, f"{answer}\n".encode())
+    os.write(keyboard, b"n\n")
     with subprocess.Popen(
         [sys.executable, "-m", "pipelines.cli.main", *project.command],
         cwd=project.folder,
@@ -152,20 +171,20 @@ def answer_in_terminal(project, answer):
     return shown.decode()
 
 
-def test_long_work_is_asked_about_and_kept(finished):
+def test_long_work_is_announced_and_kept(finished):
     project = finished(Table5)
     (benchmark,) = project.files("benchmarks/*/self_train/*.tsv")
     benchmark.write_text(re.sub(r"\n[\d.]+", "\n172800", benchmark.read_text()))
     network = project.files(STUDENT)[0].read_bytes()
     project.unlist_test_video()
     project.toggle_corrupt_video()
-    logs = {log: log.stat().st_mtime_ns for log in project.files("logs/*/*/*.log")}
-
-    assert "y/N" in answer_in_terminal(project, "n")
-    assert {log: log.stat().st_mtime_ns for log in logs} == logs
 
     with repeating_only(project):
-        project.make()
+        shown = run_in_terminal(project)
+
+    assert "y/N" not in shown
+    assert re.search(r"reused .* train on motion pseudo-labels", shown)
+    assert shown.count("--forcerun") == 1
     assert "\n172800" in benchmark.read_text()
     assert not project.files("results/former")
 
@@ -187,22 +206,96 @@ def test_a_training_that_is_planned_after_the_comparison_is_reused(tmp_path):
     project.make()
     assert len(project.files(*project.trainings)) == 2
 
-    project.command += ("--forcerun", "decode_frames", "--quiet")
+    project.command += ("--quiet",)
+    for path in project.files("results/frames/*/mine/*.h5", "results/frames/*/mine/index.*"):
+        path.unlink(missing_ok=True)
     with repeating_only(project):
+        project.command = (
+            *project.command[:2],
+            "results/frames/smoke/mine/index.parquet",
+            *project.command[2:],
+        )
+        project.extractions = ()
         project.make()
+    assert not project.files("results/former")
 
 
-def test_only_the_forced_training_is_repeated(finished):
+def computed_rules(project, *options):
+    """Run the project's command, and return the expensive rules that were not reused."""
+    started = time.time()
+    answer = project.motion(*project.command, *options)
+    assert answer.returncode == 0, answer.stdout
+    logs = [log for log in project.files("logs/*/*/*.log") if log.stat().st_mtime >= started]
+    rules = {log.parent.name for log in logs if not log.read_text().rstrip().endswith(REUSED)}
+    return rules & {*REUSABLE_RULES, "train_teacher", "self_train", "finetune"}
+
+
+def test_forcing_a_later_rule_renews_nothing_earlier(finished):
     project = finished(Table5)
-    steps = project.files(STUDENT)[0].with_name("steps.csv")
-    written = steps.stat().st_mtime_ns
-    project.extractions = ()
-    project.command += ("--forcerun", "extract_flow", "self_train")
+    project.unlist_test_video()
+    assert computed_rules(project, "--forcerun", "self_train") == {"self_train"}
+    (student,) = project.files(STUDENT)
+    assert computed_rules(
+        project, "--forcerun", student.relative_to(project.folder).as_posix()
+    ) == {"self_train"}
 
-    with repeating_only(project, STUDENT):
+
+def test_forced_shards_renew_their_networks_in_a_later_run_and_only_once(finished):
+    project = finished(Table5)
+    flow = project.files(f"results/motion/flow/{HASH}/ucf101/*.h5")[0].relative_to(project.folder)
+    assert project.motion("make", flow.as_posix(), "--force", "--cores", "1").returncode == 0
+    project.unlist_test_video()
+    # The same pseudo-labels need no new student.
+    clustering = {"extract_features", "fit_clusters", "assign_pseudolabels"}
+    assert computed_rules(project) == {"train_teacher", *clustering}
+
+    for folder in project.files(f"results/frames/{HASH}/*/", f"results/motion/flow/{HASH}/*/"):
+        shutil.rmtree(folder)
+    project.replace_test_video()
+    assert computed_rules(project) == {"decode_frames", "extract_flow"}
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+def test_a_job_stays_forced_until_it_has_finished(finished, is_cancelled):
+    project = finished(Table5)
+    (teacher,) = project.files(TEACHER)
+    with project.adding("--forcerun", "train_teacher", "finetune"):
+        interrupt(project, signal.SIGKILL, lambda: not teacher.exists())
+
+    if is_cancelled:
+        shutil.rmtree(project.folder / REQUESTS)
+        project.unlist_test_video()
+        assert computed_rules(project) <= {"train_teacher"}
+    else:
+        assert REQUESTS.as_posix() in project.motion(*project.command, "-n").stdout
+        assert computed_rules(project) == {"train_teacher", "finetune"}
+    assert "Nothing to be done" in project.motion(*project.command).stdout
+
+
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_results_without_records_are_reused_if_frames_are_only_decoded_again(finished, is_edited):
+    """As those of release 0.11, and 0.12's shards. The teacher is requested before the table."""
+    project = finished(Table5)
+    for path in project.files("results/**/.*.inputs", "results/**/.*.digest"):
+        path.unlink()
+    for path in project.files(f"results/frames/{HASH}/*/*.h5", f"results/frames/{HASH}/*/index.*"):
+        path.unlink()
+    if is_edited:
+        project.replace_training_video()
+    teacher = "results/training/teacher/smoke/ucf101.split1.flow.seed0/model.pt"
+    table, project.command = (
+        project.command,
+        ("make", teacher, "results/frames/smoke/ucf101/index.parquet", "--cores", "2"),
+    )
+    renewed = {"extract_flow", "train_teacher"} if is_edited else set()
+    assert computed_rules(project) == {"decode_frames", *renewed}
+
+    project.command = table
+    if is_edited:
         project.make()
-
-    assert steps.stat().st_mtime_ns > written
+        assert_equals_fresh(project)
+    else:
+        assert computed_rules(project) <= {"decode_frames"}
 
 
 def test_a_killed_training_survives_clean_and_an_edited_test_list(finished):

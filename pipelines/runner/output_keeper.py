@@ -1,0 +1,83 @@
+"""Keep the outputs that a run would overwrite, and tell the forced jobs not to reuse them."""
+
+import logging
+import os
+from collections.abc import Container
+from pathlib import Path
+
+from pipelines.io.atomic import write_text
+from pipelines.io.forcing import request_path
+from pipelines.io.former_outputs import BENCHMARK, LOG, FormerOutputs
+from pipelines.plan.job import Snakemake
+from pipelines.runner.jobs import single_jobs
+from pipelines.runner.legacy_digests import Adoption
+from pipelines.runner.reuse import is_training
+
+
+class OutputKeeper(logging.Handler):
+    """Log handler that keeps the outputs of some rules' jobs just before they start.
+
+    Not all jobs are known when the run begins: Snakemake plans further ones after a checkpoint.
+    """
+
+    def __init__(self, workflow: Snakemake, rules: Container[Snakemake]) -> None:
+        super().__init__()
+        self._workflow, self._rules = workflow, rules
+        self._has_begun = False
+        self._planned: set[Snakemake] = set()
+        self._unfinished: dict[Snakemake, FormerOutputs] = {}  # By started job.
+
+    def emit(self, record: logging.LogRecord) -> None:
+        event = getattr(record, "event", None)
+        if event == "job_finished":
+            self._release(finished_id=getattr(record, "job_id", None))
+        elif event == "job_started":
+            self._release()  # With --quiet, the event above is missing.
+            running = single_jobs(self._workflow.scheduler.running)
+            started = [job for job in running if job.rule in self._rules]
+            self._plan(started if self._has_begun else self._jobs())
+            self._has_begun = True
+            for job in started:
+                if job not in self._unfinished and not self._workflow.dag.finished(job):
+                    self._keep(job)
+
+    def _jobs(self) -> list[Snakemake]:
+        return [job for job in self._workflow.dag.jobs if job.rule in self._rules]
+
+    def _plan(self, jobs: list[Snakemake]) -> None:
+        """Record what a later run must know if this one is interrupted."""
+        new_jobs = [job for job in jobs if job not in self._planned]
+        self._planned.update(new_jobs)
+        Adoption(self._workflow, self._rules).adopt(new_jobs)
+        for job in new_jobs:
+            if _is_forced(self._workflow, job):
+                write_text(request_path(job.output[0]), job.output[0])
+
+    def _keep(self, job: Snakemake) -> None:
+        former = self._unfinished[job] = FormerOutputs(job.output)
+        if Path(job.output[0]).is_file():
+            reports = {LOG: Path(job.log[0]), BENCHMARK: Path(job.benchmark)}
+            former.keep(reports, is_training(job.rule))
+
+    def _release(self, finished_id: int | None = None) -> None:
+        """Remove restored versions. Until a job has finished, Snakemake may delete its outputs."""
+        for job in [*self._unfinished]:
+            if job.jobid == finished_id or self._workflow.dag.finished(job):
+                former = self._unfinished.pop(job)
+                former.remove_restored()
+                former.remove_duplicates()
+
+    def remove_duplicates(self) -> None:
+        """Leave only the outputs that were replaced or deleted."""
+        self._release()
+        for former in self._unfinished.values():
+            former.remove_duplicates()
+
+
+def _is_forced(workflow: Snakemake, job: Snakemake) -> bool:
+    """Return whether the command line forces a job. Snakemake also forces interrupted ones."""
+    dag, settings = workflow.dag, workflow.dag_settings
+    if job.rule in dag.forcerules:
+        return True
+    named = [*settings.forcerun, *(dag.targetfiles if settings.forcetargets else ())]
+    return not {*map(os.path.abspath, named)}.isdisjoint(map(os.path.abspath, job.output))

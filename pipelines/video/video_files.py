@@ -44,6 +44,7 @@ SIDECAR_EXTENSIONS = frozenset(
     {".bak", ".crdownload", ".download", ".lrf", ".lrv", ".old", ".part", ".thm", ".tmp"}
     | {".icloud", ".nextcloud", ".owncloud"}  # cloud placeholders
 )
+_TABLE_BACKUP = re.compile(r"\.\d+\.bak$")  # as written by `table_backup.back_up`
 # Matches low-resolution preview files: Insta360's lrv_*, or <original stem>_proxy and the like.
 _PREVIEW = re.compile(r"(?:pro_)?lrv_\d.*|(.+)[ _-](?:thm|proxy|preview|lowres)")
 # Matches video copies with a tracker's results drawn on them, capturing the original's file stem.
@@ -153,6 +154,7 @@ def describe_ignored_files(
         file.path
         for file, is_video in files
         if not is_video and os.path.abspath(file) not in ignored and os.path.isfile(file)
+        if not _TABLE_BACKUP.search(file.name)
     ]
     if not left_out:
         return ""

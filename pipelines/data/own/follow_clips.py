@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import NoReturn
 
 import msgspec
 
@@ -25,12 +26,14 @@ from pipelines.data.own.known_clips import (
     Pending,
 )
 from pipelines.data.own.moved_rows import MAX_LISTED_ENTRIES, Move
+from pipelines.data.own.reused_names import Verdict, has_cells, judge_rows
 from pipelines.data.own.scene_groups import named_group
 from pipelines.data.own.split_record import GONE, read_record, write_record
-from pipelines.data.own.user_table import check_user_table
+from pipelines.data.own.table_backup import back_up, changes_entries
+from pipelines.data.own.user_table import check_user_table, write_corrected_copy
 from pipelines.io.atomic import check_unedited, digest_of, write_bytes
 from pipelines.io.csv_rows import composed, csv_bytes
-from pipelines.io.errors import ConfigError, listed
+from pipelines.io.errors import ConfigError, DatasetError, listed
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell, path_from
 
@@ -39,7 +42,7 @@ def follow_clips(root: Path, path: Path, pools: Sequence[Path] = ()) -> list[str
     """Update a generated table or check a user's; return messages. Call it in `update_file`."""
     if is_user_written(path):
         return check_user_table(root, read_annotations(root, path), may_write=True)
-    followed = FollowedTable(root, path, pools)
+    followed = FollowedTable(root, path, pools, may_write=True)
     followed.write()
     return followed.messages
 
@@ -61,6 +64,14 @@ def register_clip(root: Path, path: Path, clip: str) -> list[str]:
     return messages
 
 
+def register_cells(root: Path, path: Path, clip: str, cells: Mapping[str, str]) -> None:
+    """Record cells that were entered while the clip was shown, so they are certain to be its."""
+    index = known_clips.read_index(root, path)
+    if known := index.clips.get(clip):
+        index.clips[clip] = msgspec.structs.replace(known, cells={**known.cells, **cells})
+        known_clips.write_index(root, path, index)
+
+
 def _read_unlisted(root: Path, clips: KnownClips, index: ClipIndex) -> dict[str, Content]:
     """Hash the videos that may take over a clip's name, so that they aren't taken for it."""
     outside_classes = {path for path, clip in clips.items() if not clip.implied.label}
@@ -78,14 +89,22 @@ class FollowedTable:
         table: None if there is none.
         record: Its split record.
         has_changes: Whether they differ from their files.
+        has_backup: Whether `write` has kept the previous table.
+
+    Raises:
+        DatasetError: If it is unclear which clips the rows describe. With `may_write`, a corrected
+            copy of the table is offered.
     """
 
-    def __init__(self, root: Path, path: Path, pools: Sequence[Path] = ()) -> None:
+    def __init__(
+        self, root: Path, path: Path, pools: Sequence[Path] = (), *, may_write: bool = False
+    ) -> None:
         self._root, self._path = root, path
         self.table = self._stored_table = read_annotations(root, path) if path.exists() else None
         self.record = read_record(root, path)
         self.messages: list[str] = []
-        self.has_changes = False
+        self.has_changes = self.has_backup = False
+        self._unclear_renames: list[str] = []
         self._index = known_clips.read_index(root, path)
         self._known = self._index.clips if self.table or self.record.rows else {}
         pending = self._index.pending
@@ -94,6 +113,26 @@ class FollowedTable:
         self._is_writable = os.access(path.parent, os.W_OK)
         if self._known or self._is_writable:
             self._follow(pools)
+        if self._unclear_renames:
+            self._refuse(may_write and self._is_writable)
+
+    def _refuse(self, may_write: bool) -> NoReturn:
+        assert self.table
+        root, path, table = self._root, self._path, self.table
+        remedy = "`motion train` offers a corrected copy"
+        if may_write:
+            content = csv_bytes(table.columns, [row.values for row in table.rows], table.form)
+            copy = write_corrected_copy(path, content)
+            # The run that finds this copy in place of the table must not move its rows again.
+            self._index.pending = Pending(digest_of(content), self._known, self.record)
+            known_clips.write_index(root, path, self._index)
+            remedy = f"replace the table by {copy}, in which each video keeps its row"
+        raise DatasetError(
+            f"{path}: since the last run, names in this table have passed to other videos "
+            f"({listed(self._unclear_renames, 3)}), and their rows were edited. If the rows are "
+            f"for the former names, {remedy}. If they are right as they are, delete "
+            f"{known_clips.index_path(root, path)}"
+        )
 
     def write(self) -> None:
         """Write the table, its record and the index of its clips, as far as they have changed."""
@@ -104,6 +143,10 @@ class FollowedTable:
             if table and table != self._stored_table:
                 content = csv_bytes(table.columns, [row.values for row in table.rows], table.form)
                 digest = digest_of(content)
+                assert self._stored_table
+                if changes_entries(self._stored_table.by_clip(), table.by_clip()):
+                    back_up(path)
+                    self.has_backup = True
             self._index.pending = Pending(digest, self._known, self.record)
             known_clips.write_index(root, path, self._index)
             if content:
@@ -194,32 +237,36 @@ class FollowedTable:
 
     def _move_rows(self, known: KnownClips, renames: Mapping[str, str]) -> None:
         self.record.rows = _renamed_rows(self.record.rows, renames)
-        self._row_renames: Mapping[str, str] = {}
-        if self._has_user_moved_rows(known, renames):
+        verdict = Verdict(set(), is_unclear=False)
+        if self.table:
+            verdict = judge_rows(self._rows, known, renames, self._contents)
+        if verdict.is_unclear:
+            self._unclear_renames = [f"{new} was {o}" for o, new in renames.items() if new in known]
+        elif verdict.updated:
             self.messages.append(
                 f"{self._path} was edited too, so its rows are taken to be for the new names"
             )
-            self._rows = _renamed_rows(self._rows, {})
-            return
-        rows = _renamed_rows(self._rows, renames)
-        # What the user has already entered under a new name prevails.
-        for path in {*renames.values()} & (self._rows.keys() - renames.keys()):
+        # If it is unclear, the rows move in the corrected copy.
+        staying = () if verdict.is_unclear else verdict.updated
+        self._row_renames = {old: new for old, new in renames.items() if old not in staying}
+        # The rows that the user has put under their clips' new paths.
+        self._placed = ({*renames.values()} & self._rows.keys()) - self._row_renames.keys()
+        rows = _renamed_rows(self._rows, self._row_renames)
+        for path in self._placed:  # They prevail over a row under the former path.
             rows[path] |= {name: text for name, text in self._rows[path].items() if text}
-        self._rows, self._row_renames = rows, renames
-
-    def _has_user_moved_rows(self, known: KnownClips, renames: Mapping[str, str]) -> bool:
-        """Return whether the rows of names that passed to other clips were updated already."""
-        num_updated = num_unedited = 0
-        for old, new in renames.items():
-            if new not in known or not self.table:
-                continue
-            row = self._rows.get(new, {})
-            fits_clip, is_unedited = (_agree(row, known[path].cells) for path in (old, new))
-            if is_unedited:
-                num_unedited += not fits_clip
-            elif fits_clip:
-                num_updated += 1
-        return num_updated > num_unedited
+        edited = [
+            f"{old} -> {new}"
+            for old, new in self._row_renames.items()
+            if self.table and old in self._contents and new in self._contents
+            if not has_cells(self._rows.get(old, {}), known[old].cells)
+        ]
+        if edited:
+            self.messages.append(
+                "These rows were edited or deleted, and their names have passed to other videos. "
+                f"The edits follow the former videos; check them in {self._path}: "
+                f"{listed(edited, MAX_LISTED_ENTRIES)}"
+            )
+        self._rows = rows
 
     def _included_rows(self) -> Rows:
         """Return the rows of all clips that are not excluded, also of missing ones."""
@@ -238,8 +285,9 @@ class FollowedTable:
             if not known_clips.is_unchanged(clip, self._contents[path]):
                 changed.add(path)
         if changed or any(before != after for before, after in moves.values()):
-            self.messages += moved_rows.relabel(rows, moves)
+            self.messages += moved_rows.relabel(rows, moves, self._placed)
             self._update_groups_and_folds(moves, changed)
+            self.messages += moved_rows.describe_placed(rows, moves, self._placed)
         concerned = ((path, path, self._implied.get(path, Implied())) for path in changed)
         if entries := self._list_entries(concerned):
             self.messages.append(moved_rows.describe_changed(self._path, entries))
@@ -248,7 +296,7 @@ class FollowedTable:
     def _update_groups_and_folds(self, moves: Mapping[str, Move], changed: Collection[str]) -> None:
         rows, splits = self._included_rows(), self.table.splits if self.table else []
         present = {path: row for path, row in self._rows.items() if path in self._contents}
-        regrouped = moved_rows.regroup(rows, moves)
+        regrouped = moved_rows.regroup(rows, moves, self._placed)
         regrouped += moved_rows.infer_again(self._root, present, changed)
         if not self.table:
             return
@@ -358,10 +406,3 @@ def _renamed_rows(rows: Rows, renames: Mapping[str, str]) -> Rows:
         if row.get("group") in renames:  # Identical files are grouped by the path of one.
             row["group"] = renames[row["group"]]
     return renamed
-
-
-def _agree(row: Mapping[str, str], cells: Mapping[str, str]) -> bool:
-    """Return whether a row has these cells, as far as their columns still exist."""
-    return bool(row) == bool(cells) and all(
-        row.get(name, text) == text for name, text in cells.items()
-    )

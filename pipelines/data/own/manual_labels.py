@@ -18,8 +18,9 @@ from pipelines.annotations.annotation_table import (
     read_annotations,
 )
 from pipelines.data.own.csv_adapter import table_path
-from pipelines.data.own.follow_clips import follow_clips, register_clip
+from pipelines.data.own.follow_clips import follow_clips, register_cells, register_clip
 from pipelines.data.own.split_record import read_record, write_record
+from pipelines.data.own.table_backup import back_up
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import Form, write_csv_rows
 from pipelines.io.errors import DatasetError, likely_typo, listed
@@ -60,6 +61,8 @@ def _add_labels(labels: Path, root: Path, path: Path, may_look_alike: bool) -> l
     if all(clip in rows and rows[clip]["label"] == label for clip, label in typed.items()):
         again = f"{path} already has all these labels. Were newer ones saved to another file?"
         return [again, *messages]
+    if any(rows[clip]["label"] not in ("", typed[clip]) for clip in typed.keys() & rows.keys()):
+        back_up(path)
     _write_labels(root, table, typed)
     follow_clips(root, path)  # records the content of newly listed clips
     counts = Counter(typed.values()).most_common()
@@ -74,7 +77,9 @@ def set_label(root: Path, path: Path, clip: str, label: str) -> None:
 
     def update() -> None:
         _warn(register_clip(root, path, clip))
-        _write_labels(root, read_annotations(root, path), {clip: label})
+        table = read_annotations(root, path)
+        row = _write_labels(root, table, {clip: label})[clip]
+        register_cells(root, path, clip, {name: row[name] for name in ("label", *table.splits)})
 
     update_file(path, update)
 
@@ -89,8 +94,8 @@ def _warn(messages: Iterable[str]) -> None:
         log.warning(message)
 
 
-def _write_labels(root: Path, table: AnnotationTable, typed: Mapping[str, str]) -> None:
-    """Write labels to the annotation table and update the clips' train/test assignment.
+def _write_labels(root: Path, table: AnnotationTable, typed: Mapping[str, str]) -> Rows:
+    """Write labels to the annotation table, update the clips' roles, and return the rows.
 
     In a generated table, roles are cleared for reassignment unless the clip is in a test set. In a
     user-written table, the clips become training clips.
@@ -113,6 +118,7 @@ def _write_labels(root: Path, table: AnnotationTable, typed: Mapping[str, str]) 
     write_csv_rows(path, table.columns, table.changed(rows), table.form)
     if record.rows:
         write_record(path, record, table.columns)
+    return rows
 
 
 def _checked_labels(

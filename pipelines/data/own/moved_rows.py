@@ -46,14 +46,32 @@ def _has_manual_group(rows: Rows, clip: str, implied: Implied) -> bool:
     return class_key(group) not in ("", class_key(implied.group)) and not scene_of(group)
 
 
-def relabel(rows: Rows, moves: Mapping[str, Move]) -> list[str]:
+def describe_placed(rows: Rows, moves: Mapping[str, Move], placed: Collection[str]) -> list[str]:
+    """Name the `placed` rows whose new folders imply another class or recording."""
+    texts = []
+    for clip in sorted(moves.keys() & placed):
+        (before, after), row = moves[clip], rows[clip]
+        if after.label not in ("", before.label, row["label"]):
+            texts.append(f"{clip} (label {row['label'] or 'none'})")
+        elif after.group not in ("", before.group, row.get("group")):
+            texts.append(f"{clip} (group {row.get('group')})")
+    if not texts:
+        return []
+    return [f"Rows that you updated stay, although their folders differ: {listed(texts, 3)}"]
+
+
+def relabel(rows: Rows, moves: Mapping[str, Move], placed: Collection[str] = ()) -> list[str]:
     """Give clips the class of their new folder, unless their label is manual; return messages.
 
-    `moves` has all clips that are present, also those that have stayed.
+    `moves` has all clips that are present, also those that have stayed. `placed` are the rows that
+    the user has put under their clips' new paths. Their labels stay.
     """
+    moves = _moves_between_classes(rows, moves, placed)
     aliases, renamed = _class_aliases(rows, moves), _renamed_classes(moves.values())
     contradicted, relabelled = [], []
     for clip, row in rows.items():
+        if clip in placed:
+            continue
         before, after = moves.get(clip, Move(Implied(), Implied()))
         is_manual = class_key(row["label"]) != class_key(aliases.get(before.label, before.label))
         if before.label != after.label and not is_manual:
@@ -76,6 +94,20 @@ def relabel(rows: Rows, moves: Mapping[str, Move]) -> list[str]:
         if left:
             messages.append(f"Folder {label} is gone, but is still the label of {listed(left)}")
     return messages
+
+
+def _moves_between_classes(
+    rows: Rows, moves: Mapping[str, Move], placed: Collection[str]
+) -> dict[str, Move]:
+    """Take a `placed` row's new folder for a class only if it is its label; it may be a camera."""
+    moves = dict(moves)
+    for clip in moves.keys() & placed:
+        before, after = moves[clip]
+        if rows[clip]["label"] == before.label:
+            moves[clip] = Move(before, before)  # The class keeps its name.
+        elif rows[clip]["label"] != after.label:
+            del moves[clip]
+    return moves
 
 
 def _class_aliases(rows: Rows, moves: Mapping[str, Move]) -> dict[str, str]:
@@ -106,10 +138,15 @@ def _renamed_classes(moves: Collection[Move]) -> dict[str, str]:
     }
 
 
-def regroup(rows: Rows, moves: Mapping[str, Move]) -> list[str]:
-    """Give clips the recording in their new path, unless their group is manual; return them."""
+def regroup(rows: Rows, moves: Mapping[str, Move], placed: Collection[str] = ()) -> list[str]:
+    """Give clips the recording in their new path, unless their group is manual; return them.
+
+    In a row that the user has `placed` under the new path, any group counts as manual.
+    """
     regrouped = []
     for clip, (before, after) in moves.items():
+        if clip in placed and rows[clip].get("group"):
+            continue
         has_new_recording = clip in rows and after.group not in ("", before.group)
         if has_new_recording and not _has_manual_group(rows, clip, before):
             rows[clip]["group"] = after.group

@@ -37,6 +37,7 @@ from pipelines.data.own.recording_summary import remarks_on
 from pipelines.data.own.scene_groups import (
     forget_inferred,
 )
+from pipelines.data.own.table_backup import back_up, changes_entries
 from pipelines.data.own.table_draft import (
     Draft,
     assign_all_roles,
@@ -78,12 +79,12 @@ def update_annotations(
             table = read_annotations(root, path)
             on_clips.extend(check_user_table(root, table, may_write=not copy))
             return [*on_clips, *_save(root, path, table, _add_splits(table, options), copy)]
-        followed = FollowedTable(root, path, pools)
+        followed = FollowedTable(root, path, pools, may_write=not copy)
         if not copy:
             followed.write()
         on_clips.extend(followed.messages)
         draft = TableSync(root, path, followed.table, followed.record, options).draft()
-        return [*on_clips, *_save(root, path, followed.table, draft, copy, followed.has_changes)]
+        return [*on_clips, *_save(root, path, followed.table, draft, copy, followed)]
 
     with explain_permission_error(name):
         try:
@@ -111,17 +112,17 @@ def _save(
     table: AnnotationTable | None,
     draft: Draft,
     copy: Path | None,
-    has_moved_rows: bool = False,
+    followed: FollowedTable | None = None,
 ) -> list[str]:
     """Write the draft to the table, or to a dry run's `copy`, and return messages."""
     rows = draft.rows or (table.by_clip() if table else {})
     if not copy:
-        _write(path, table, draft)
+        _write(path, table, draft, has_backup=bool(followed and followed.has_backup))
         if draft.rows is not None:
             follow_clips(root, path)  # records the content of new clips
     elif draft.rows is not None:
         _write_copy(copy, draft.columns, draft.rows)
-    elif table and has_moved_rows:
+    elif table and followed and followed.has_changes:
         _write_copy(copy, table.columns, rows)
     else:
         copy.unlink(missing_ok=True)
@@ -133,11 +134,17 @@ def _write_copy(copy: Path, columns: Sequence[str], rows: Rows) -> None:
     write_csv_rows(copy, columns, [row | {"video": path_cell(clip)} for clip, row in rows.items()])
 
 
-def _write(path: Path, table: AnnotationTable | None, draft: Draft) -> None:
+def _write(path: Path, table: AnnotationTable | None, draft: Draft, has_backup: bool) -> None:
     """Write the annotation table and its split record, unless the table was edited meanwhile."""
     if draft.rows is None:
         return
     check_unedited(path, table.form.digest if table else "")
+    if table and not has_backup:
+        # The rows of missing clips are kept in the split record.
+        present = {row.clip for row in table.rows if row.is_there}
+        before = {clip: row for clip, row in table.by_clip().items() if clip in present}
+        if changes_entries(before, draft.rows):
+            back_up(path)
     if table and not is_generated(path):
         # Remove the stale record of a generated table that the user has replaced.
         record_path(path).unlink(missing_ok=True)

@@ -32,7 +32,7 @@ def check_user_table(root: Path, table: AnnotationTable, *, may_write: bool) -> 
     misplaced, renamed = clips.find_misplaced(), clips.describe_renamed()
     remedy = "Correct the column of file names"
     if may_write and (misplaced or renamed) and clips.are_rows_unedited():
-        copy = clips.write_corrected_copy(misplaced)
+        copy = write_corrected_copy(table.path, clips.corrected_table(misplaced))
         remedy += f", or replace the table by {copy}, in which each video keeps its row"
     if misplaced:
         names = [f"{path} was {former}" for path, former in misplaced.items()]
@@ -49,6 +49,13 @@ def check_user_table(root: Path, table: AnnotationTable, *, may_write: bool) -> 
     if may_write and (updated := clips.updated_index()) != index:
         known_clips.write_index(root, table.path, updated)
     return messages
+
+
+def write_corrected_copy(table: Path, content: bytes) -> Path:
+    copy = table.with_stem(f"{table.stem}_corrected_{digest_of(content)[:8]}")
+    if not copy.exists():  # The user may have edited it.
+        write_bytes(copy, content)
+    return copy
 
 
 class _ListedClips:
@@ -124,8 +131,8 @@ class _ListedClips:
         """Return whether the affected rows are certain to be for the former names."""
         return all(self._rows[path] == self._before[path].cells for path in self._affected)
 
-    def write_corrected_copy(self, misplaced: Collection[str]) -> Path:
-        """Write the rows under their videos' new names, without those of overwritten videos."""
+    def corrected_table(self, misplaced: Collection[str]) -> bytes:
+        """Return the rows under their videos' new names, without those of overwritten videos."""
         table, rows = self._table, []
         taken = {*misplaced, *self._renames.values()}
         for row in table.rows:
@@ -133,11 +140,7 @@ class _ListedClips:
                 rows.append(row.values | {"video": path_cell(self._renames[row.clip])})
             elif row.clip not in taken:
                 rows.append(row.values)
-        content = csv_bytes(table.columns, rows, table.form)
-        copy = table.path.with_stem(f"{table.path.stem}_corrected_{digest_of(content)[:8]}")
-        if not copy.exists():  # The user may have edited it.
-            write_bytes(copy, content)
-        return copy
+        return csv_bytes(table.columns, rows, table.form)
 
     def updated_index(self) -> ClipIndex:
         clips = {}

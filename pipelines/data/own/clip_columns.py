@@ -81,6 +81,21 @@ def _extra_columns(table: AnnotationTable) -> Iterator[tuple[str, Title, dict[st
             yield heading, title(heading), {c: text for c, text in texts if not is_missing(text)}
 
 
+def columns_in_use(table: AnnotationTable) -> list[str]:
+    """Return the columns that may decide a clip's class, group or role, unlike notes."""
+    headings = {
+        heading
+        for heading, column, texts in _extra_columns(table)
+        if _animal_kind(column) or column.role == "split"
+        if len({*texts.values()}) < len(texts)  # Row numbers group no clips.
+    }
+    return [
+        name
+        for name in table.columns
+        if name in ("label", "group", *table.splits) or table.form.titles.get(name) in headings
+    ]
+
+
 def animals(table: AnnotationTable) -> tuple[str, Mapping[str, str]]:
     """Return the heading and values by clip of the subject or recording column, if any.
 

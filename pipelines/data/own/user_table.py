@@ -6,14 +6,19 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
-from pipelines.annotations.annotation_table import AnnotationTable
+from pipelines.annotations.annotation_table import AnnotationTable, Rows
 from pipelines.data.own import known_clips
+from pipelines.data.own.clip_columns import columns_in_use
 from pipelines.data.own.known_clips import ClipIndex, Implied, KnownClip
 from pipelines.data.own.moved_rows import MAX_LISTED_ENTRIES, describe_changed, manual_entries
+from pipelines.data.own.reused_names import judge_rows
 from pipelines.io.atomic import digest_of, write_bytes
 from pipelines.io.csv_rows import csv_bytes
 from pipelines.io.errors import DatasetError, listed
 from pipelines.video.video_files import path_cell
+
+# A resolution, frame rate, codec or version in a file name, whose digits number no clip.
+_FORMAT = r"\d+p\d*|\d+x\d+|\d+ ?fps|[248]k|[hx]\.?26[45]|v\d+"
 
 
 def check_user_table(root: Path, table: AnnotationTable, *, may_write: bool) -> list[str]:
@@ -30,6 +35,8 @@ def check_user_table(root: Path, table: AnnotationTable, *, may_write: bool) -> 
         return []
     clips = _ListedClips(root, table, index)
     misplaced, renamed = clips.find_misplaced(), clips.describe_renamed()
+    corrected = clips.find_corrected(misplaced)
+    misplaced = {path: former for path, former in misplaced.items() if path not in corrected}
     remedy = "Correct the column of file names"
     if may_write and (misplaced or renamed) and clips.are_rows_unedited():
         copy = write_corrected_copy(table.path, clips.corrected_table(misplaced))
@@ -42,6 +49,12 @@ def check_user_table(root: Path, table: AnnotationTable, *, may_write: bool) -> 
             f"{known_clips.index_path(root, table.path)}"
         )
     messages = []
+    if corrected:
+        names = [f"{path} was {former}" for path, former in corrected.items()]
+        messages.append(
+            f"The rows of {table.path} are taken to be for the new names of the clips. These "
+            f"differ from the rows that their videos had: {listed(names, MAX_LISTED_ENTRIES)}"
+        )
     if renamed:
         messages.append(f"{table.path} has the former names of clips: {renamed}. {remedy}")
     if entries := clips.list_changed_entries():
@@ -63,6 +76,10 @@ class _ListedClips:
 
     def __init__(self, root: Path, table: AnnotationTable, index: ClipIndex) -> None:
         self._table, self._index, self._rows = table, index, table.by_clip()
+        columns = columns_in_use(table)
+        self._used_cells: Rows = {
+            path: {name: row[name] for name in columns} for path, row in self._rows.items()
+        }
         # A cell such as `7` resolves to another path once 7.mp4 is missing or converted.
         by_cell = {clip.cells.get("video"): clip for clip in index.clips.values()}
         self._before = {
@@ -90,11 +107,10 @@ class _ListedClips:
         for path, clip in known.items():
             former_paths[clip.content.digest].append(path)
         unlisted = {content.digest: path for path, content in self._index.unlisted.items()}
-        identifiers = self._find_identifier_columns()
         for path in self._changed:
             row, digest = self._rows[path], self._contents[path].digest
             if paths := former_paths[digest]:
-                cells = {name: text for name, text in row.items() if name not in identifiers}
+                cells = self._used_cells[path]
                 if not any(_has_cells(cells, known[former].cells) for former in paths):
                     misplaced[path] = paths[0]
             elif digest in unlisted and _has_cells(row, self._before[path].cells):
@@ -103,11 +119,22 @@ class _ListedClips:
                     misplaced[path] = unlisted[digest]
         return misplaced
 
-    def _find_identifier_columns(self) -> set[str]:
-        """Return the extra columns that differ in every row, as row numbers do."""
-        rows = self._rows.values()
-        extra = {*self._table.columns} - {"label", "group", *self._table.splits}
-        return {name for name in extra if len({row.get(name) for row in rows}) == len(rows)}
+    def find_corrected(self, misplaced: Mapping[str, str]) -> dict[str, str]:
+        """Return those misplaced videos whose rows were edited in a table of the new names."""
+        if not misplaced:
+            return {}
+        known, files = self._index.clips, self._contents | self._unlisted
+        matches = known_clips.match_clips(known, files, self._index.unlisted)
+        renames = {old: new for old, new in matches.items() if old != new}
+        by_cell = {row["video"]: self._used_cells[path] for path, row in self._rows.items()}
+        rows = self._used_cells | {
+            path: by_cell[cell]
+            for path, clip in known.items()
+            if (cell := clip.cells.get("video", "")) in by_cell
+        }
+        verdict = judge_rows(rows, known, renames, files)
+        updated = set() if verdict.is_unclear else {renames[old] for old in verdict.updated}
+        return {path: former for path, former in misplaced.items() if path in updated}
 
     def describe_renamed(self) -> str:
         """List the missing clips that are in the table's folders under a name without a row."""
@@ -154,8 +181,9 @@ class _ListedClips:
 
 
 def _is_named_after(version: str, clip: str) -> bool:
-    """Return whether a file is named like a version of a clip, as 1_trimmed.mp4 is of 1.mp4."""
-    pattern = rf"(\D*[ _.-])?{re.escape(Path(clip).stem)}([ _.-]\D*)?"
+    """Return whether a file is named like a version of a clip, as 1_720p.mp4 is of 1.mp4."""
+    words = rf"(\D|(?<![^\W_])(?i:{_FORMAT})(?![^\W_]))*"
+    pattern = rf"({words}[ _.-])?{re.escape(Path(clip).stem)}([ _.-]{words})?"
     is_beside = Path(version).parent == Path(clip).parent
     return is_beside and bool(re.fullmatch(pattern, Path(version).stem))
 

@@ -103,7 +103,7 @@ class Ledger:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("is_generated", [True])
+@pytest.mark.parametrize("is_generated", [True, False])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_correct_new_table_stays_whatever_happens_to_the_files(seed, is_generated):
     ledger = Ledger(seed)

@@ -108,13 +108,56 @@ def test_row_numbers_need_not_move_with_their_videos():
     assert len(by_content()) == 11
 
 
+def export(day, column="mouse", corrected=""):
+    """Write a true table with a date, in which one video may have another label."""
+    save(
+        {
+            "video": path.relative_to(ROOT).as_posix(),
+            "label": "wave" if path.read_text() == corrected else path.parent.name,
+            column: Path(path.read_text()).stem,
+            "exported": day,
+        }
+        for path in sorted(ROOT.glob("*/*.mp4"))
+    )
+
+
+@pytest.mark.parametrize("column", ["mouse", "note"])
+@pytest.mark.parametrize("corrected", ["", "hug/2.mp4"])
+@pytest.mark.parametrize("rename", [shift, insert])
+def test_a_new_export_may_have_another_date_and_a_corrected_label(rename, corrected, column):
+    export("Monday", column)
+    update()
+    rename()
+    export("Tuesday", column, corrected)
+    assert ("was hug/2.mp4" in update()) == bool(corrected)
+    assert by_content()["hug/2.mp4"]["label"] == ("wave" if corrected else "hug")
+
+
+def test_a_stale_column_of_subjects_is_refused():
+    export("Monday")
+    update()
+    export("Tuesday")
+    shift()
+    with pytest.raises(DatasetError, match="other videos"):
+        update()
+
+
+def test_updated_rows_of_one_class_excuse_no_stale_ones_of_another():
+    write_table()
+    shift()
+    export("Tuesday")
+    swap("kick/0.mp4", "kick/1.mp4")
+    with pytest.raises(DatasetError, match=r"kick/0\.mp4 was"):
+        update()
+
+
 def replace_by(name):
     (ROOT / name).write_text("other content")
     update()
     (ROOT / name).replace(ROOT / "hug/1.mp4")
 
 
-@pytest.mark.parametrize("stem", ["1_original", "1 - Trim", "cropped_1"])
+@pytest.mark.parametrize("stem", ["1_original", "1 - Trim", "cropped_1", "1_720p", "1_H264_30fps"])
 def test_a_version_of_a_clip_may_replace_it(stem):
     before = write_table()
     replace_by(f"hug/{stem}.mp4")
@@ -122,7 +165,7 @@ def test_a_version_of_a_clip_may_replace_it(stem):
     assert (TABLE.read_bytes(), copies()) == (before, [])
 
 
-@pytest.mark.parametrize("name", ["hug/11", "hug/1_2", "hug/1b", "kick/1_original"])
+@pytest.mark.parametrize("name", ["hug/11", "hug/1_2", "hug/1b", "hug/1_cam2", "kick/1_original"])
 def test_a_similar_name_is_another_video(name):
     write_table()
     replace_by(f"{name}.mp4")

@@ -93,6 +93,7 @@ class EncoderConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag
     weight: float = 1.0  # this member's weight in the ensemble average
     encoder_frames: int | None = None  # frames per clip; None for the encoder's default
     encoder_px: int | None = None  # side of the input frames; None for the encoder's default
+    encoder_digest: str = ""  # of a local encoder's weights; if empty, they are not checked
 
 
 class LooksConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="looks"):

@@ -1,5 +1,6 @@
 """Model members that need PyTorch: neural networks and published encoders."""
 
+import re
 import threading
 from collections.abc import Iterable
 from pathlib import Path
@@ -17,13 +18,15 @@ from pipelines.clips.clip_dataset import ViewDataset, view_crops
 from pipelines.clips.transforms import Transform
 from pipelines.features.frozen_encoder import FrozenEncoder
 from pipelines.inference.members import EncoderConfig, FeatureMember, Member, NetworkConfig
+from pipelines.inference.paths import MODEL_CONFIG
 from pipelines.io.arrays import Arrays
 from pipelines.io.errors import ConfigError
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.device import device as device_named
 from pipelines.models.device import exclusive
-from pipelines.models.encoder_files import EncoderInput
+from pipelines.models.encoder_files import EncoderInput, weights_digest
 from pipelines.models.heads import Classifier, build_classifier, load_state, score_video
+from pipelines.models.hub import NAME_PATTERN
 from pipelines.settings.values import ENCODER_PREFIX
 from pipelines.video.decoding import FrameArray, VideoReader, open_video
 from pipelines.video.frame_store import JpegFrames, to_jpeg
@@ -93,7 +96,7 @@ class Encoder(FeatureMember):
         self, config: EncoderConfig, num_classes: int, arrays: Arrays, device: str | None
     ) -> None:
         self._classifier = PROBES[config.method].restore(arrays, num_classes)
-        self._name, self._device = config.encoder, device_named(device)
+        self._config, self._device = config, device_named(device)
         self._input = EncoderInput(config.encoder_frames, config.encoder_px)
         self._loading = threading.Lock()
         self._loaded: FrozenEncoder | None = None
@@ -101,7 +104,9 @@ class Encoder(FeatureMember):
     @property
     def _encoder(self) -> FrozenEncoder:
         with self._loading:
-            self._loaded = self._loaded or FrozenEncoder(self._name, self._device, self._input)
+            if not self._loaded:
+                _check_local_encoder(self._config)
+                self._loaded = FrozenEncoder(self._config.encoder, self._device, self._input)
         return self._loaded
 
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
@@ -109,3 +114,20 @@ class Encoder(FeatureMember):
 
     def score(self, frames: Iterable[NDArray[np.uint8]], fps: float) -> Score:
         return self.score_features(self._encoder.encode(frames))
+
+
+def _check_local_encoder(config: EncoderConfig) -> None:
+    """Raise a ConfigError if a probe's encoder was moved, or has other weights."""
+    folder = Path(config.encoder)
+    remedy = f"set `encoder` in the model's {MODEL_CONFIG} to the absolute path of"
+    if not folder.is_dir():
+        if not re.fullmatch(NAME_PATTERN, config.encoder):
+            raise ConfigError(
+                f"expected this model's encoder in {folder}, found no such folder. If you have "
+                f"moved it, {remedy} its new folder"
+            )
+    elif config.encoder_digest and weights_digest(folder) != config.encoder_digest:
+        raise ConfigError(
+            f"expected the weights that this model was trained with in {folder}, found other ones "
+            f"or none. Restore them, {remedy} a copy, or train the model again"
+        )

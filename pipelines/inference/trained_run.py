@@ -47,7 +47,7 @@ from pipelines.io.atomic import file_digest
 from pipelines.io.errors import ConfigError
 from pipelines.io.parquet import read_stamp
 from pipelines.io.scores import score_text
-from pipelines.models.encoder_files import EncoderInput, architecture, licence
+from pipelines.models.encoder_files import EncoderInput, architecture, licence, weights_digest
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.evaluation import ViewsConfig
 from pipelines.settings.methods import method_name
@@ -208,10 +208,11 @@ def _of_features(
     config = json.loads(settings)
     if encoder := config.get("encoder"):
         # An absolute path lets the model load from any working directory.
-        location = str(project / encoder) if (project / encoder).is_dir() else encoder
-        member = TrainedMember(
-            EncoderConfig(method, location, **EncoderInput.of(config).settings()), weights
-        )
+        folder = project / encoder
+        probe = EncoderConfig(method, encoder, **EncoderInput.of(config).settings())
+        if folder.is_dir():
+            probe = replace(probe, encoder=str(folder), encoder_digest=weights_digest(folder))
+        member = TrainedMember(probe, weights)
         return [member], (StartingWeights(encoder, "", licence(encoder)),)
     height = config.get("motion_height", LEGACY_MOTION_HEIGHT)
     return members_of_features(method, weights, height, looks)

@@ -8,6 +8,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pipelines.io.atomic import digest_of, file_digest
 from pipelines.io.errors import ConfigError, did_you_mean
 from pipelines.io.provenance import sampled_digest
 from pipelines.models.hub import (
@@ -78,6 +79,15 @@ def local_digests(encoder: str) -> list[str]:
     if sys.platform == "darwin":
         files = [path for path in files if not path.name.startswith(("._", ".DS_Store"))]
     return [f"{path.name} {sampled_digest(path)}" for path in files]
+
+
+def weights_digest(folder: Path) -> str:
+    """Hash the files from which transformers loads an encoder's weights; "" if there are none."""
+    for stem, suffix in (("model", ".safetensors"), ("pytorch_model", ".bin")):
+        shards = sorted(folder.glob(f"{stem}-*-of-*{suffix}"))
+        if files := [*folder.glob(f"{stem}{suffix}")] or shards:
+            return digest_of("".join(map(file_digest, files)).encode())
+    return ""
 
 
 def licence(encoder: str) -> str:

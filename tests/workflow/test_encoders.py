@@ -1,8 +1,12 @@
 """A published encoder: looked through once, then compared, trained on, searched and taken away."""
 
+import json
+import shutil
+
 import pandas as pd
 import pytest
 
+from pipelines import PipelineError, load_model
 from tests.encoders import write_encoder
 from tests.workflow.workspace import Workspace
 
@@ -60,6 +64,33 @@ def test_the_model_says_the_same_of_new_files_and_of_known_features(encoded):
     for row in by_workflow.to_dict("records"):
         probabilities = by_command.loc[row["video"], ["hug", "kick"]].tolist()
         assert probabilities == pytest.approx(row["probabilities"].tolist(), abs=2e-7)  # float32
+
+
+def test_a_probe_knows_its_encoder_by_its_weights(encoded, tmp_path):
+    model = shutil.copytree(encoded.folder / "results/mine_model", tmp_path / "model")
+    config = json.loads((model / "config.json").read_bytes())
+    (probe,) = config["members"]
+
+    def predict():
+        (model / "config.json").write_text(json.dumps(config))
+        return load_model(model, "cpu").predict(encoded.folder / "clips/hug/a.avi")
+
+    before, moved = predict(), tmp_path / "moved"
+    probe["encoder"] = str(moved)
+    with pytest.raises(PipelineError, match="`encoder` in the model's config"):
+        predict()
+    shutil.copytree(encoded.folder / "tiny", moved)
+    for name in ("README.md", "training_args.bin", "model_old.safetensors"):
+        (moved / name).write_text("no weights of this encoder")
+    assert predict() == before
+
+    weights = bytearray((moved / "model.safetensors").read_bytes())
+    weights[-4] ^= 1
+    (moved / "model.safetensors").write_bytes(weights)
+    with pytest.raises(PipelineError, match="weights"):
+        predict()
+    del probe["encoder_digest"]  # as in models of earlier releases
+    assert predict().predicted == before.predicted
 
 
 def test_a_dataset_is_searched_without_the_encoder(encoded):

@@ -243,6 +243,17 @@ def level_of_classes(files: Iterable[str], classes: Collection[str]) -> int | No
     return levels.pop() if len(levels) == 1 else None
 
 
+def ungroup_test_folders(rows: Rows, level: int) -> None:
+    """Take the groups from below val/ and test/, which are no recordings even without train/."""
+    folders = {path: path.split("/")[:-1] for path, row in rows.items() if row["label"]}
+    if level == 1 or any(role_key(names[0]) not in VALIDATION | TEST for names in folders.values()):
+        return
+    groups = {path: _class_and_group(names[1:], level - 1)[1] for path, names in folders.items()}
+    is_one_folder = len({*groups.values()}) == 1
+    for path, group in groups.items():
+        rows[path]["group"] = "" if is_one_folder else group
+
+
 def likely_level(folders: Collection[Sequence[str]]) -> tuple[int, bool]:
     """Guess the depth of the class folder (1 is outermost), and whether the guess is certain.
 

@@ -13,7 +13,7 @@ from pipelines.annotations.annotation_table import (
     read_annotations,
 )
 from pipelines.data.listing import nameable_files
-from pipelines.data.own.class_folders import level_of_classes, recordings_of
+from pipelines.data.own.class_folders import level_of_classes, recordings_of, ungroup_test_folders
 from pipelines.data.own.clip_columns import animals, ask_about_labels, question_on_times
 from pipelines.data.own.csv_adapter import annotated_recordings, table_path
 from pipelines.data.own.follow_clips import FollowedTable
@@ -56,6 +56,8 @@ def read_clip_labels(
         followed = FollowedTable(root, path)
         sync = TableSync(root, path, followed.table, followed.record, options)
         rows, remarks = sync.rows, [*sync.remarks, *sync.hints, *followed.messages]
+        if not followed.table and not options.recording:
+            ungroup_test_folders(rows, sync.folder.class_folder)
     recordings = recordings_of(rows, options)
     clips = [
         LabelledClip(root / clip, row["label"], row.get("group") or recordings.get(clip, ""))
@@ -80,11 +82,16 @@ def _read_user_table(table: AnnotationTable, options: CsvOptions) -> tuple[Rows,
         if question := question_on_times(table):
             raise DatasetError(question)
         ask_about_labels(table)
-        if not options.recording and not table.groups:
-            _, animal_by_clip = animals(table)
-            for clip, row in rows.items():
-                row["group"] = animal_by_clip.get(clip, "")
     remarks = []
+    if not options.recording and not table.groups:
+        try:
+            _, animal_by_clip = animals(table)
+        except DatasetError as error:
+            if not table.splits:
+                raise
+            animal_by_clip, remarks = {}, [str(error)]
+        for clip, row in rows.items():
+            row["group"] = animal_by_clip.get(clip, "")
     if missing := describe_missing(table):
         remarks.append(f"Skipped: {missing}")
     if unlisted := sorted({*nameable_files(Path(options.root))[0]} - rows.keys()):

@@ -83,7 +83,7 @@ def update_annotations(
         if not copy:
             followed.write()
         on_clips.extend(followed.messages)
-        draft = TableSync(root, path, followed.table, followed.record, options).draft()
+        draft = TableSync(root, path, followed.table, followed.record, options, name).draft()
         return [*on_clips, *_save(root, path, followed.table, draft, copy, followed)]
 
     with explain_permission_error(name):

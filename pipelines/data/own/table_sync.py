@@ -4,6 +4,8 @@ Users may edit a generated table. A hidden record next to it lets later runs dis
 from deleted rows, and restore the rows of clips that were temporarily missing.
 """
 
+import json
+import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable
 from contextlib import suppress
@@ -82,7 +84,9 @@ class TableSync:
         table: AnnotationTable | None,
         record: split_record.SplitRecord,
         options: CsvOptions,
+        dataset: str = "",
     ) -> None:
+        """Compare the table with the folder. Hints name the `dataset`; by default like `root`."""
         self.root, self.path, self.options = root, path, options
         self.record, self.files = record, nameable_files(root)[0]
         level = self.record.class_folder if table else None
@@ -91,7 +95,7 @@ class TableSync:
         self.columns = [*table.columns] if table else [*COLUMNS]
         self.remarks = [*self.folder.remarks, *(joined_names(table.classes) if table else [])]
         is_first = not table and not self.record.rows
-        self.hints = _other_tables(root, path, options) if is_first else []
+        self.hints = _other_tables(root, path, options, dataset) if is_first else []
         self.hints += annotations_beside_clips(root, options, path) if is_first else []
         if is_first and self.folder.class_folder == 1 and not options.class_folder:
             self.remarks += check_is_not_above(root, self.folder.rows)
@@ -397,7 +401,7 @@ class TableSync:
         ]
 
 
-def _other_tables(root: Path, path: Path, options: CsvOptions) -> list[str]:
+def _other_tables(root: Path, path: Path, options: CsvOptions, dataset: str) -> list[str]:
     """Suggest other annotation tables of the clips in `root` if the configured one is missing."""
     folders_to_search = {path.parent, root, Path(options.annotations).expanduser().parent}
     files = sorted(file for location in folders_to_search for file in location.glob("[!.]*"))
@@ -411,18 +415,33 @@ def _other_tables(root: Path, path: Path, options: CsvOptions) -> list[str]:
             f"annotations: {path} does not exist, but {listed(tables)} lists clips of {root}. "
             "Correct the name, or move that file away to generate a new table"
         )
-    return [f"{listed(tables)} is not read; to use its labels, set `annotations: {tables[0]}`"]
+    dataset = dataset or root.resolve().name
+    name, folder, table = map(_yaml_text, (dataset, str(root), tables[0]))
+    return [
+        f"{listed(tables)} is not read; to use its labels, save it as {path}, or set this in "
+        f"{dataset}.yaml in the working directory: "
+        f"`datasets: {{{name}: {{root: {folder}, annotations: {table}}}}}`"
+    ]
+
+
+def _yaml_text(text: str) -> str:
+    """Quote a name or path, unless it is plainly a string in YAML's flow style."""
+    is_plain = re.fullmatch(r"[A-Za-z/][\w./-]*", text)
+    return text if is_plain else json.dumps(text, ensure_ascii=False)
 
 
 def _names_clips(root: Path, file: Path) -> bool:
     """Return whether a file is a user-written table of clips below `root`.
 
-    Event tables, such as the output of `motion find`, do not count.
+    Event tables, such as the output of `motion find`, and tables of predictions do not count.
     """
     is_table = file.suffix.lower() in TABLE_ENDINGS and not is_generated(file)
     if not is_table or is_event_file(file):
         return False
     with suppress(DatasetError):
-        clips = (Path(row.clip) for row in read_annotations(root, file).rows if row.is_there)
+        table = read_annotations(root, file)
+        if {"predicted", "probability"} <= {*table.form.titles.values()}:
+            return False
+        clips = (Path(row.clip) for row in table.rows if row.is_there)
         return any(not clip.is_absolute() and ".." not in clip.parts for clip in clips)
     return False

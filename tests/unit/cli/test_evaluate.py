@@ -107,6 +107,43 @@ def test_the_models_classes_tell_the_depth_of_the_class_folders(add, people):
     assert scored["group"].nunique() == len(people)
 
 
+@pytest.mark.parametrize("recordings", [["1"], ["day1/1", "day2/1"]])
+def test_val_and_test_are_no_recordings(add, recordings):
+    add(*(f"{part}/kick/{clip}" for part in ("val", "test") for clip in recordings))
+
+    groups = evaluate(build_model(), "clips").predictions["group"]
+
+    assert groups.tolist() == [clip.rpartition("/")[0] for clip in recordings] * 2
+
+
+@pytest.mark.parametrize(
+    ("column", "groups"), [("note", "aab"), ("group", "pqq"), ("participant", "")]
+)
+def test_subjects_are_groups_beside_a_split(add, column, groups):
+    add("1", "2", "3")
+    Path("clips/annotations.csv").write_text(
+        f"video,label,split,subject,{column}\n"
+        "1.avi,kick,test,a,p\n2.avi,kick,test,a,q\n3.avi,kick,test,b,q\n"
+    )
+
+    assert "".join(evaluate(build_model(), "clips").predictions["group"]) == groups
+
+
+@pytest.mark.parametrize("name", ["labels.csv", "labels, final.csv"])
+def test_the_advice_on_an_unread_table_works_and_names_no_predictions(add, caplog, name):
+    add("kick/1")
+    evaluate(model := build_model(), "clips", "scored.csv")
+    Path("clips", name).write_text("video,label\nkick/1.avi,punch\n")
+
+    evaluate(model, "clips")
+
+    (advice,) = (message for message in caplog.messages if "is not read" in message)
+    assert "scored.csv" not in advice
+    assert "clips.yaml" in advice
+    Path("clips.yaml").write_text(advice.split("`")[1])
+    assert evaluate(model, "clips").predictions["label"].tolist() == ["punch"]
+
+
 def test_training_clips_are_known_by_content_and_one_class_suffices(add):
     add("Kick/1", "Kick/2")
     Path("clips/Kick/3.avi").write_text("damaged")

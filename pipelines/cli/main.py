@@ -292,17 +292,10 @@ def _search(args: argparse.Namespace) -> None:
     from pipelines.inference.search import caption, is_search_page, nearest, search_page
 
     check_output(args.out, is_search_page)
-    query_paths = {os.path.abspath(video): video for video in args.videos}  # noqa: PTH100
     model = load_given_model(args, args.device)
     indexed = read_results(args.index, model)
-    indexed_by_path = {
-        os.path.abspath(entry.video): entry  # noqa: PTH100 - normalises ".."
-        for entry in indexed
-        if entry.start is None
-    }
-    new = [video for path, video in query_paths.items() if path not in indexed_by_path]
-    queries = [indexed_by_path[path] for path in query_paths if path in indexed_by_path]
-    queries += _results(model, new) if new else []
+    # The file may have been replaced since it was indexed.
+    queries = _results(model, args.videos)
     matches = [(query, nearest(query, indexed, args.num)) for query in queries]
     write_bytes(args.out, search_page(matches).encode())
     for query, neighbours in matches:

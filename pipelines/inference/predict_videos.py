@@ -9,6 +9,8 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
+from pipelines.annotations.annotation_table import NEEDED
+from pipelines.annotations.columns import column_names
 from pipelines.inference.model import Model, Prediction, Unusable
 from pipelines.inference.model_folder import load_model
 from pipelines.io.atomic import atomic_path, rename, sibling
@@ -45,7 +47,8 @@ RESULTS_SCHEMA = schema_of(ResultRow)
 
 
 def has_embeddings(path: Path) -> bool:
-    return tuple(read_columns(path)) == ResultRow._fields
+    """Return whether a file is from `write_results`; a script may have changed its columns."""
+    return {"video", "predicted", "embedding"} <= {*read_columns(path)}
 
 
 def write_results(
@@ -55,7 +58,10 @@ def write_results(
     stamp: Mapping[str, str],
     video_ids: Sequence[str] | None = None,
 ) -> None:
-    """Write predictions with their embeddings; `video_ids` default to the videos' paths."""
+    """Write predictions with their embeddings; `video_ids` default to the videos' paths.
+
+    An existing file with further columns is renamed to .bak.
+    """
     videos = [_as_text(row.video) for row in results]
     rows = [
         (*names, row.start, row.end, row.answer, [*row.probabilities.values()], row.embedding)
@@ -67,6 +73,8 @@ def write_results(
         "folder": Path.cwd().as_posix(),
     }
     frame = pd.DataFrame(rows, columns=RESULTS_SCHEMA.names)
+    if path.is_file() and not {*read_columns(path)} <= {*ResultRow._fields}:
+        _rename_to_backup(path)
     write_table(path, frame, RESULTS_SCHEMA, {**stamp, **metadata})
 
 
@@ -178,10 +186,15 @@ def class_table(
 
 def is_class_table(path: Path) -> bool:
     """Return whether a file is a `class_table`, which may have been edited in a spreadsheet."""
-    columns = ("video", "predicted", "probability")
     if path.suffix == ".csv":
-        return has_columns(beginning_of(path), columns)
-    return {*columns} <= {*read_columns(path)}
+        beginning = beginning_of(path)
+        columns = {name for name in ClassRow._fields if has_columns(beginning, ["video", name])}
+        is_other_kind = has_columns(beginning, NEEDED, column_names)
+    else:
+        columns = {*read_columns(path)}
+        is_other_kind = bool(columns & {"label", "embedding"})
+    # Annotations and embeddings may have a column of predictions too.
+    return {"video", "predicted"} <= columns and ("probability" in columns or not is_other_kind)
 
 
 def write_class_table(path: Path, table: pd.DataFrame) -> None:
@@ -199,9 +212,13 @@ def write_class_table(path: Path, table: pd.DataFrame) -> None:
         else:
             table.to_parquet(partial, index=False)
         if path.exists() and path.read_bytes() != partial.read_bytes():
-            backups = (sibling(path, f"{path.name}.bak{number or ''}") for number in count())
-            rename(path, backup := next(file for file in backups if not file.exists()))
-            log.warning(f"{path} existed with other content, which is now in {backup}")
+            _rename_to_backup(path)
+
+
+def _rename_to_backup(path: Path) -> None:
+    backups = (sibling(path, f"{path.name}.bak{number or ''}") for number in count())
+    rename(path, backup := next(file for file in backups if not file.exists()))
+    log.warning(f"{path} existed with other content, which is now in {backup}")
 
 
 class PredictVideos(Arguments, kw_only=True):

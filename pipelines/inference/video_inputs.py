@@ -55,9 +55,10 @@ def check_videos(videos: Any, fps: float | None) -> Iterator[CheckedVideo]:  # n
         elif hasattr(video, "read") and hasattr(video, "closed"):
             yield _read_whole(video)
         else:
+            hint = "; pass its attribute `.file`" if hasattr(video, "file") else ""
             raise ConfigError(
                 "expected a video as a path, bytes, a binary file or a NumPy array of RGB frames, "
-                f"found {type(video).__name__}"
+                f"found {type(video).__name__}{hint}"
             )
 
 

@@ -79,6 +79,16 @@ def test_similar_videos_are_found_and_shown(motion, videos, tmp_path):
     assert "search.html" in page
 
 
+def test_a_query_that_was_replaced_since_the_index_is_read_again(motion, videos, tmp_path):
+    (tmp_path / "query.avi").write_bytes((videos / "1.avi").read_bytes())
+    motion("embed", videos, "query.avi", "-o", "all.parquet")
+    (tmp_path / "query.avi").write_bytes((videos / "2.avi").read_bytes())
+
+    _, nearest, _ = motion("search", "query.avi", "--in", "all.parquet", "-n", 1)
+
+    assert "2.avi" in nearest
+
+
 @pytest.mark.parametrize(
     "arguments",
     [

@@ -72,6 +72,7 @@ def test_no_command_overwrites_another_kind_of_file(project, line):
     writers = [
         lambda path: shutil.copy("a.avi", path),
         lambda path: path.write_text("video,label\na.avi,kick\n"),
+        lambda path: path.write_text("video,class,predicted\na.avi,kick,punch\n"),
         lambda path: pd.DataFrame({"video": ["a.avi"]}).to_parquet(path),
         lambda path: torch.save({}, path),
         lambda path: write_files({path: b"the output of another command"}),
@@ -101,6 +102,20 @@ def test_a_command_replaces_its_own_output(project, line):
     run(line)
 
     assert path.stat().st_mtime > 1
+
+
+@pytest.mark.slow
+def test_a_table_whose_columns_a_script_has_changed_is_kept_and_replaced(project):
+    with pytest.raises(PipelineError, match="another file"):
+        run("predict model clips -o index.parquet")
+    run("predict model clips -o out.csv")
+    pd.read_csv("out.csv")[["video", "predicted"]].to_csv("out.csv")
+    pd.read_parquet("index.parquet").assign(cluster=1).to_parquet("index.parquet", index=True)
+
+    for command, name in (("predict", "out.csv"), ("embed", "index.parquet")):
+        edited = Path(name).read_bytes()
+        run(f"{command} model clips -o {name}")
+        assert Path(f"{name}.bak").read_bytes() == edited != Path(name).read_bytes()
 
 
 @pytest.mark.slow

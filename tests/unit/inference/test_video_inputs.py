@@ -1,5 +1,6 @@
 import io
 import tempfile
+from types import SimpleNamespace
 
 import cv2
 import numpy as np
@@ -70,6 +71,11 @@ def test_frames_keep_their_pixels_and_times(fps, width):
 def test_other_input_is_refused(model, video, fps):
     with pytest.raises(ConfigError, match="expected"):
         model.embed(video, fps)
+
+
+def test_an_upload_that_wraps_a_file_gets_a_hint(model):
+    with pytest.raises(ConfigError, match=r"\.file"):
+        model.predict(SimpleNamespace(file=io.BytesIO()))
 
 
 @pytest.mark.parametrize("video", [b"", b"no video", FRAMES[:1]])

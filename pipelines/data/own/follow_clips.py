@@ -241,7 +241,8 @@ class FollowedTable:
         if self.table:
             verdict = judge_rows(self._rows, known, renames, self._contents)
         if verdict.is_unclear:
-            self._unclear_renames = [f"{new} was {o}" for o, new in renames.items() if new in known]
+            reused = ((old, new) for old, new in renames.items() if new in known)
+            self._unclear_renames = [f"{new} was {old}" for old, new in reused]
         elif verdict.updated:
             self.messages.append(
                 f"{self._path} was edited too, so its rows are taken to be for the new names"

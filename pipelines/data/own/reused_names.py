@@ -9,10 +9,10 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Literal, NamedTuple
 
 from pipelines.annotations.annotation_table import Rows
-from pipelines.data.own.known_clips import KnownClips
+from pipelines.data.own.known_clips import KnownClip, KnownClips
 
 # Whose cells a row has: those of the name's former clip, of its new clip, of both or of neither.
-Vote = Literal["former", "new", "both", "neither"]
+Vote = Literal["former", "new", "both", "neither", "deleted"]
 
 
 class Verdict(NamedTuple):
@@ -33,8 +33,10 @@ def judge_rows(
         first, last = chain[0], chain[-1]
         if len(chain) == 1 and first not in present and renames[last] not in known:
             continue  # No name was reused.
-        reused = [old for old in chain if renames[old] in known]
-        votes = Counter(_vote_of_row(rows, known, old, renames[old]) for old in reused)
+        reused = [(old, renames[old]) for old in chain if renames[old] in known]
+        votes = Counter(
+            _vote_of_row(rows.get(new, {}), known[old], known[new]) for old, new in reused
+        )
         ends = Counter(_votes_of_ends(rows, known, first, last, renames[last], present))
         num_reused += len(reused)
         # A table that lists exactly the new names may well have new labels or groups too.
@@ -64,11 +66,19 @@ def _chains(renames: Mapping[str, str]) -> Iterator[list[str]]:
             yield chain
 
 
-def _vote_of_row(rows: Rows, known: KnownClips, old: str, new: str) -> Vote:
-    row = rows.get(new, {})
-    if has_cells(row, known[old].cells):
-        return "both" if has_cells(row, known[new].cells) else "new"
-    return "former" if has_cells(row, known[new].cells) else "neither"
+def _vote_of_row(row: Mapping[str, str], clip: KnownClip, predecessor: KnownClip) -> Vote:
+    """Compare a row with the clip that has its name now, and with the one that had it."""
+    # In another folder, the label and the group may rightly be those of that folder.
+    refiled = clip.cells | {
+        name: getattr(predecessor.implied, name)
+        for name in ("label", "group")
+        if clip.cells.get(name) == getattr(clip.implied, name)
+    }
+    if has_cells(row, clip.cells) or has_cells(row, refiled):
+        return "both" if has_cells(row, predecessor.cells) else "new"
+    if has_cells(row, predecessor.cells):
+        return "former"
+    return "neither" if row else "deleted"
 
 
 def _votes_of_ends(
@@ -78,7 +88,10 @@ def _votes_of_ends(
     if first not in present and known[first].cells:
         yield "former" if first in rows else "new"
     if end in present and end not in known and known[last].cells:
-        yield "new" if end in rows else "former"
+        if end not in rows:
+            yield "former"
+        elif last in rows or last not in present:  # Otherwise only this one row has moved.
+            yield "new"
     if known[last].is_absent and not known[last].cells and last in rows:
         yield "new"  # The user has added a row for the video that took a missing clip's name.
 

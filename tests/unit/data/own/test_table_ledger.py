@@ -146,6 +146,28 @@ def test_an_edited_row_follows_a_rename_beside_rows_that_the_user_moved():
     assert by_content() == expected
 
 
+def test_a_new_table_stays_if_clips_are_renumbered_across_classes():
+    update()
+    (ROOT / "hug/5.mp4").unlink()
+    (ROOT / "kick/0.mp4").rename(ROOT / "hug/5.mp4")
+    (ROOT / "kick/5.mp4").rename(ROOT / "kick/0.mp4")
+    paths = [path.relative_to(ROOT).as_posix() for path in sorted(ROOT.glob("*/*"))]
+    save({"video": path, "label": path.partition("/")[0], "group": ""} for path in paths)
+    update()
+    assert [*rows(ROOT)] == paths
+
+
+def test_one_updated_row_does_not_hold_the_others_back():
+    update()
+    before = by_content()
+    (ROOT / "hug/1.mp4").rename(ROOT / "hug/last.mp4")
+    edit(ROOT, "hug/1.mp4", "hug/last.mp4")
+    (ROOT / "hug/0.mp4").rename(ROOT / "hug/1.mp4")
+    (ROOT / "hug/0.mp4").write_text("new")
+    update()
+    assert before.items() <= by_content().items()
+
+
 def test_an_edited_row_that_moves_to_another_name_is_named():
     update()
     edit(ROOT, "hug/2.mp4,hug", "hug/2.mp4,kick")

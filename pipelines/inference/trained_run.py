@@ -209,7 +209,8 @@ def _of_features(
     if encoder := config.get("encoder"):
         # An absolute path lets the model load from any working directory.
         folder = project / encoder
-        probe = EncoderConfig(method, encoder, **EncoderInput.of(config).settings())
+        frames, side_px = EncoderInput.of(config)
+        probe = EncoderConfig(method, encoder, encoder_frames=frames, encoder_px=side_px)
         if folder.is_dir():
             probe = replace(probe, encoder=str(folder), encoder_digest=weights_digest(folder))
         member = TrainedMember(probe, weights)

@@ -294,8 +294,7 @@ def _search(args: argparse.Namespace) -> None:
     check_output(args.out, is_search_page)
     model = load_given_model(args, args.device)
     indexed = read_results(args.index, model)
-    # The file may have been replaced since it was indexed.
-    queries = _results(model, args.videos)
+    queries = _embed_queries(model, args.videos, indexed)
     matches = [(query, nearest(query, indexed, args.num)) for query in queries]
     write_bytes(args.out, search_page(matches).encode())
     for query, neighbours in matches:
@@ -303,6 +302,22 @@ def _search(args: argparse.Namespace) -> None:
         for entry in neighbours:
             print_line(f"  {entry.similarity:.3f}  {caption(entry.video)}")
     print_line(f"Report: {args.out}")
+
+
+def _embed_queries(
+    model: "Model", videos: Sequence[str], indexed: Sequence["Prediction"]
+) -> list["Prediction"]:
+    """Embed indexed videos too, since they may have been replaced, unless the model can't run."""
+    try:
+        return _results(model, videos)
+    except ConfigError as error:  # A probe's encoder is not available.
+        # Unlike `Path.absolute`, this normalises "..".
+        paths = [*map(os.path.abspath, videos)]
+        stored = {os.path.abspath(one.video): one for one in indexed if one.start is None}  # noqa: PTH100
+        if not stored.keys() >= {*paths}:
+            raise
+        log.warning("Using the index's embeddings of the queries, which may be outdated: %s", error)
+        return [stored[path] for path in paths]
 
 
 def _export_backbone(args: argparse.Namespace) -> None:

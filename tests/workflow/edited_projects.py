@@ -5,13 +5,14 @@ A project's `edits` name its methods. Each returns patterns of the trainings tha
 
 import json
 import shutil
-from contextlib import contextmanager
+from contextlib import chdir, contextmanager
 
 import cv2
 import numpy as np
 import pandas as pd
 import yaml
 
+from pipelines.data.own.random_splits import update_annotations
 from tests.films import write_film
 from tests.pose_recordings import FPS, tracks_of, write_recording
 from tests.workflow.workspace import REPOSITORY, Workspace
@@ -97,6 +98,7 @@ class Lab(Project):
 class Clips(Lab):
     edits = (
         *("swap_classes", "rename_class", "rename_clip", "replace_clip", "add_clip"),
+        *("rename_with_table", "refile_with_table", "renumber_with_table"),
         *("deploy_model", "touch_all", "clean"),
     )
     extractions = ("scratch/**/*.npz",)
@@ -133,6 +135,40 @@ class Clips(Lab):
 
     def add_clip(self):
         self.write_clip(self.any_file("mine/**/*.avi").with_stem(str(self.rng.getrandbits(20))))
+        return []
+
+    def rename_with_table(self):
+        return self.move_with_table(lambda paths: [path[:-4] + "b.avi" for path in paths])
+
+    def refile_with_table(self):
+        def by_camera(paths):
+            tag = self.rng.getrandbits(20)
+            return [f"camera{n % 2}_{tag}/{n}.avi" for n in range(len(paths))]
+
+        return self.move_with_table(by_camera)
+
+    def renumber_with_table(self):
+        return self.move_with_table(lambda paths: paths[1:] + paths[:1])
+
+    def move_with_table(self, new_paths):
+        """Move all clips, save a correct new table, and check that its entries stay."""
+
+        def updated_entries():
+            with chdir(self.folder):
+                update_annotations("mine", {"adapter": "csv", "root": "mine"})
+            return pd.read_csv(root / "annotations.csv")[["video", "label", "group"]]
+
+        root = self.folder / "mine"
+        table = updated_entries().fillna({"group": "added"})
+        contents = [(root / path).read_bytes() for path in table["video"]]
+        for folder in self.files("mine/[!.]*/"):
+            shutil.rmtree(folder)
+        table["video"] = new_paths([*table["video"]])
+        for path, content in zip(table["video"], contents, strict=True):
+            (root / path).parent.mkdir(parents=True, exist_ok=True)
+            (root / path).write_bytes(content)
+        table.to_csv(root / "annotations.csv", index=False)
+        assert updated_entries().equals(table)
         return []
 
 

@@ -151,6 +151,20 @@ def test_1080p_is_shown_in_full_and_twelve_classes_fit_a_laptop(editor):
 
 
 @pytest.mark.slow
+def test_undo_and_redo_stay_on_one_line(editor):
+    page = editor(open_annotations(VIDEO, OPTIONS))
+
+    # At some length of the text before them, the header wraps between the two.
+    offsets = page.browser.ask(
+        "[...Array(300).keys()].map(length => {"
+        "  progress.textContent = 'i'.repeat(length); return redo.offsetTop - undo.offsetTop;"
+        "})"
+    )
+
+    assert set(offsets) == {0}
+
+
+@pytest.mark.slow
 def test_an_edit_of_an_outdated_event_is_refused_and_stops_later_ones(editor):
     TABLE.write_text("video,start,end,label\nday.avi,1,2,sit\n")
     page = editor(open_annotations(VIDEO, OPTIONS))

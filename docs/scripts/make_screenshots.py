@@ -3,7 +3,7 @@
     python -m docs.scripts.make_screenshots FOLDER
 
 FOLDER receives the videos and results. If it exists, its trained models are reused. Given a report
-of Table 5 instead, the command saves the README's picture, without the part that shows videos.
+of Table 5 instead, the command saves its two pictures, without the part that shows videos.
 """
 
 import argparse
@@ -103,6 +103,16 @@ def recordings_tutorial(browser: Browser, folder: Path) -> None:
     save(browser, "recordings_budget", "#by1", "#when")
 
 
+def table5(browser: Browser, report: Path) -> None:
+    browser.open(report, WIDTH_PX)
+    browser.ask("document.documentElement.style.overflow = 'hidden'")  # no scroll bar
+    save(browser, "table5_report", end="#flow")
+    # The README's picture has no descriptions, and no rows after MotionFit's.
+    hidden = ".bars th small, .bars .chosen ~ tr"
+    browser.ask(f"document.querySelectorAll('{hidden}').forEach(element => element.remove())")
+    save(browser, "table5_headline", end=".bars + p")
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path)
@@ -111,10 +121,7 @@ if __name__ == "__main__":
         write_all(folder)
     with TemporaryDirectory(ignore_cleanup_errors=True) as profile, Browser(Path(profile)) as page:
         if folder.is_file():
-            page.open(folder, WIDTH_PX)
-            page.ask("document.documentElement.style.overflow = 'hidden'")  # no scroll bar
-            save(page, "table5_report", end="#flow")
-            save(page, "table5_headline", end=".bars tbody tr:nth-child(4)")
+            table5(page, folder)
         else:
             clips_tutorial(page, folder)
             recordings_tutorial(page, folder)

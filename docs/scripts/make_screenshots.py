@@ -110,6 +110,7 @@ def table5(browser: Browser, report: Path) -> None:
     # The README's picture has no descriptions, and no rows after MotionFit's.
     hidden = ".bars th small, .bars .chosen ~ tr"
     browser.ask(f"document.querySelectorAll('{hidden}').forEach(element => element.remove())")
+    browser.ask(f"document.querySelector('.bars caption').style.paddingBottom = '{MARGIN_PX}px'")
     save(browser, "table5_headline", end=".bars + p")
 
 

@@ -89,6 +89,48 @@ rule draw_clusters:
         " --png {output.png:q} --svg {output.svg:q}"
 
 
+# The figure clusters the same vectors as its training, and needs as much memory for them.
+learned_clusters_mb = lambda wildcards: planned_work.vectors_mb(
+    plan,
+    planned.stage(figures.draw_learned_clusters, wildcards).made_from["pretraining"],
+    wildcards.source,
+)
+
+
+rule draw_learned_clusters:
+    input:
+        settings=settings_of(figures.draw_learned_clusters),
+        index=files(INDEX, figures.draw_learned_clusters),
+        frames=files(FRAMES, figures.draw_learned_clusters),
+        source=SOURCE,
+        model=files("{model}", figures.draw_learned_clusters),
+        assignments=files(
+            "results/clustering/vectors/{clusters}/{source}/assignments.parquet",
+            figures.draw_learned_clusters,
+        ),
+        vectors=files(VECTORS, figures.draw_learned_clusters),
+    output:
+        **figure(
+            "learned_clusters/{preset}/{recipe}/{source}/seed{seed}",
+            "Clusters",
+            "{recipe} on {source}, seed {seed}, some of its own clusters",
+        ),
+    log:
+        "logs/figures/draw_learned_clusters/{preset}-{recipe}-{source}-seed{seed}.log",
+    benchmark:
+        "benchmarks/figures/draw_learned_clusters/{preset}-{recipe}-{source}-seed{seed}.tsv"
+    conda:
+        ENVIRONMENT
+    threads: loader_threads(NETWORK_MB, vectors_mb=learned_clusters_mb)
+    resources:
+        **growing(NETWORK_MB, 720, gpus=1, has_loader=True, vectors_mb=learned_clusters_mb),
+    shell:
+        "python -m pipelines.figures.draw_learned_clusters {input.settings} --index {input.index}"
+        " --frames {input.frames} --source {input.source} --model {input.model}"
+        " --assignments {input.assignments} --vectors {input.vectors}"
+        " --png {output.png:q} --svg {output.svg:q}"
+
+
 rule draw_table_curves:
     input:
         settings=settings_of(figures.draw_table_curves),

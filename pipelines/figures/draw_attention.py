@@ -14,6 +14,7 @@ from torch.nn import functional
 from pipelines.clips.clip_dataset import ViewDataset
 from pipelines.evaluation.prediction_store import read_predictions
 from pipelines.figures import plotting
+from pipelines.figures.chosen_videos import check_tested
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Files, log, run
 from pipelines.io.errors import ContractError
@@ -55,6 +56,8 @@ def grad_cam(model: Classifier, clips: torch.Tensor, outputs: torch.Tensor) -> F
 # Videos shown per outcome: both networks correct, both wrong, only the first, only the second.
 NUM_VIDEOS = 2
 
+RESULTS_VERSION = 2
+
 
 class DrawAttention(plotting.FigureArguments, kw_only=True):
     index: Files
@@ -63,17 +66,22 @@ class DrawAttention(plotting.FigureArguments, kw_only=True):
     predictions: Files
     names: tuple[str, str]
     clips: ClipConfig
+    videos: tuple[str, ...] = ()  # ids of the videos to show; by default some of each outcome
 
 
 def main(args: DrawAttention) -> None:
     device = prepare(0, "cpu")
     frames = FrameStore(args.frames)
     predictions = joined(*(read_predictions(path) for path in args.predictions))
+    check_tested("figures.attention.videos", args.videos, predictions.index)
     networks = [load_classifier(path, "finetune") for path in args.models]
     for model, _ in networks:
         model.to(device)
+    groups = outcomes(predictions, args.names)
+    if args.videos:
+        groups = [outcomes(predictions.loc[[video_id]], args.names)[0] for video_id in args.videos]
     rows = []
-    for heading, examples in outcomes(predictions, args.names):
+    for outcome, examples in groups:
         for video_id, line in examples.iterrows():
             clip, image = middle_clip(str(video_id), frames, args.clips)
             images, captions = [image], [str(line["label"])]
@@ -83,9 +91,10 @@ def main(args: DrawAttention) -> None:
                 heat = grad_cam(model, clip.to(device), output)[0]
                 images.append(plotting.overlay_heat_map(image, heat[len(heat) // 2]))
                 verdict = "correct" if predicted == captions[0] else "wrong"
-                captions.append(f"{verdict}: {predicted}")
+                captions.append(f"{predicted}\n{verdict}")
+            heading = f"{str(video_id).rpartition('/')[2]}: {outcome}"
             rows.append(plotting.GridRow(heading, images, captions))
-    figure = plotting.draw_grid(rows, ("middle frame", *args.names), args.title)
+    figure = plotting.draw_grid(rows, ("middle frame", *args.names), args.title, rows_per_line=2)
     plotting.write_figure(figure, args)
     log.info("%s: %d of %d test videos", args.png, len(rows), len(predictions))
 
@@ -108,8 +117,8 @@ def outcomes(predictions: pd.DataFrame, names: Sequence[str]) -> list[tuple[str,
     is_a = predictions["predicted_a"] == predictions["label"]
     is_b = predictions["predicted_b"] == predictions["label"]
     groups = [
-        (f"only {names[0]}\ncorrect", is_a & ~is_b),
-        (f"only {names[1]}\ncorrect", ~is_a & is_b),
+        (f"only {names[0]} correct", is_a & ~is_b),
+        (f"only {names[1]} correct", ~is_a & is_b),
         ("both correct", is_a & is_b),
         ("both wrong", ~is_a & ~is_b),
     ]

@@ -1,6 +1,7 @@
 """Command: plot a t-SNE embedding and cluster examples of a pretrained network's features.
 
-Follows MoSI's Figure 5 (t-SNE with five clusters) and Video LA's Figures 2 and 3 (cluster members).
+Follows MoSI's Figure 5. K-means is fitted for this figure; `draw_learned_clusters` shows the
+clusters of Video LA's own objective.
 """
 
 from collections.abc import Mapping, Sequence
@@ -8,6 +9,7 @@ from pathlib import Path
 
 import numpy as np
 import torch
+from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 from sklearn.manifold import TSNE
@@ -30,7 +32,10 @@ from pipelines.video.frame_store import FrameStore
 # t-SNE perplexity: scikit-learn's default. `main` caps it at a third of the number of videos.
 PERPLEXITY = 30.0
 MIN_VIDEOS = 4
-PICTURE_INCHES = 1.1
+CHART_INCHES = 3.0
+# More clusters are numbered in the plot itself, which gets twice the height.
+MAX_LEGEND_ENTRIES = 15
+NUMBER_INCHES = 0.19, 0.13  # Width and height of such a number.
 
 
 def draw_gallery(
@@ -41,39 +46,74 @@ def draw_gallery(
     titles: Sequence[str],
     title: str,
 ) -> Figure:
-    """Plot the t-SNE embedding on the left and one row of example frames per cluster on the right.
+    """Plot the t-SNE embedding above one row of example frames per cluster.
 
     `shown` lists each cluster's examples as video indices, which also index `pictures` and
     `titles`.
     """
-    columns = max(len(row) for row in shown)
-    height = max(4.0, len(shown) * PICTURE_INCHES * 1.25)
+    num_columns, sizes = max(len(row) for row in shown), np.bincount(clusters)
+    rows = []
+    for cluster, indices in enumerate(shown):
+        size, num_empty = sizes[cluster], num_columns - len(indices)
+        rows.append(
+            plotting.GridRow(
+                f"cluster {cluster + 1}: {size} {'video' if size == 1 else 'videos'}",
+                [*(pictures[index] for index in indices), *[None] * num_empty],
+                [*(titles[index] for index in indices), *[""] * num_empty],
+            )
+        )
+    has_legend = len(shown) <= MAX_LEGEND_ENTRIES
+    height = CHART_INCHES if has_legend else 2 * CHART_INCHES
+    title = f"{title}\nt-SNE of the features, one point per video, and the most central videos"
+    figure = plotting.draw_grid(rows, [""] * num_columns, title, chart_inches=height)
     with plotting.house_style():
-        figure = Figure(figsize=(height + columns * PICTURE_INCHES * 1.2, height + 0.6))
-        ratios = [height, columns * PICTURE_INCHES * 1.2]
-        left, right = np.ravel(figure.subfigures(1, 2, width_ratios=ratios, squeeze=False))
-        figure.set_layout_engine("constrained")
-        chart, grid = left.subplots(), right.subplots(len(shown), columns, squeeze=False)
-        for cluster, (row, members_shown) in enumerate(zip(grid, shown, strict=True)):
-            cluster_style, (x, y) = plotting.series_style(cluster), embedding[clusters == cluster].T
-            chart.scatter(x, y, s=14, label=f"cluster {cluster + 1}", **cluster_style)
-            for axes in row:
-                axes.set_axis_off()
-            for axes, index in zip(row, members_shown, strict=False):
-                plotting.show_image(axes, pictures[index], plotting.shortened(titles[index], 18))
-            text = f"cluster {cluster + 1}\n{len(x)} {'video' if len(x) == 1 else 'videos'}"
-            style = {"ha": "right", "va": "center", "color": cluster_style["color"]}
-            row[0].text(-0.08, 0.5, text, transform=row[0].transAxes, **style)
-        chart.set(xticks=[], yticks=[], title="t-SNE of the features, one point per video")
-        chart.legend(fontsize=7, loc="best")
-        figure.suptitle(plotting.shortened(title), fontsize=10)
+        _draw_embedding(figure.axes[0], embedding, clusters, has_legend)
     return figure
+
+
+def _draw_embedding(
+    chart: Axes, embedding: FloatArray, clusters: IntArray, has_legend: bool
+) -> None:
+    area = np.clip(6000 / len(embedding), 5, 16)
+    for cluster in np.unique(clusters).tolist():
+        (x, y), style = embedding[clusters == cluster].T, plotting.series_style(cluster)
+        chart.scatter(x, y, s=area, linewidths=0.6, label=f"cluster {cluster + 1}", **style)
+    chart.set(xticks=[], yticks=[])
+    chart.spines[:].set(visible=True, color="#bbbbbb")
+    if has_legend:
+        left, bottom, width, height = chart.get_position().bounds
+        chart.set_position((left, bottom, 0.85 * width, height))
+        chart.legend(loc="center left", bbox_to_anchor=(1, 0.5), markerscale=(25 / area) ** 0.5)
+    else:
+        _number_clusters(chart, embedding, clusters)
+
+
+def _number_clusters(chart: Axes, embedding: FloatArray, clusters: IntArray) -> None:
+    """Put each cluster's number on its most central point at which it hides no other number."""
+    chart.autoscale_view()
+    inches = chart.transData.transform(embedding) / chart.figure.dpi
+    positions = inches / NUMBER_INCHES
+    clearance = np.ones(len(embedding))  # to the nearest number; from 1 on, they don't overlap
+    for cluster in np.unique(clusters).tolist():
+        indices = np.flatnonzero(clusters == cluster)
+        offsets = np.linalg.norm(inches[indices] - np.median(inches[indices], axis=0), axis=1)
+        central_first = indices[offsets.argsort()]
+        index = central_first[clearance[central_first].argmax()]
+        clearance = np.minimum(clearance, np.abs(positions - positions[index]).max(axis=1))
+        colour = plotting.series_style(cluster)["color"]
+        box = {"boxstyle": "round,pad=0.12", "fc": "white", "ec": colour, "lw": 0.6}
+        x, y = embedding[index]
+        chart.text(
+            x, y, str(cluster + 1), size=plotting.SMALL_PT, ha="center", va="center", bbox=box
+        )
 
 
 NUM_MEMBERS = 6
 NUM_CLIPS = 3
 # With more videos, points overlap and t-SNE takes minutes.
 MAX_VIDEOS = 3000
+
+RESULTS_VERSION = 2
 
 
 class DrawClusters(plotting.FigureArguments, kw_only=True):

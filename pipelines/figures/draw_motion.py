@@ -10,7 +10,6 @@ from collections.abc import Callable, Collection, Iterable
 from functools import cache, cached_property
 from itertools import islice, takewhile
 from pathlib import Path
-from textwrap import wrap
 from typing import NamedTuple
 
 import numpy as np
@@ -43,8 +42,7 @@ from pipelines.trajectories.tracks import LENGTH
 from pipelines.video.decoding import FlowArray, FlowStream, FrameArray, VideoReader
 from pipelines.video.probed_files import ProbedFile, read_probed
 
-LEGEND_PX, LEGEND_INCHES = 64, 0.4
-HEADING_LETTERS = 30
+LEGEND_PX = 128
 NUM_EXAMPLES = 5
 COUNTING_SIZE = (8, 8)
 
@@ -59,7 +57,7 @@ class SheetTexts(NamedTuple):
     people: str
 
 
-RESULTS_VERSION = 2
+RESULTS_VERSION = 3
 
 
 class DrawMotion(plotting.FigureArguments, kw_only=True):
@@ -150,20 +148,24 @@ class Sheet:
             f"{video.fps:.4g} per second, {'all' if step == 1 else f'1 of {step}'} stored"
         )
         frame_indices = zip(self.frame_indices, self._seconds, strict=True)
-        columns = [f"{frame_index} ({seconds:.1f} s)" for frame_index, seconds in frame_indices]
+        columns = [
+            f"frame {frame_index}, {seconds:.1f}\N{NO-BREAK SPACE}s"
+            for frame_index, seconds in frame_indices
+        ]
         rows = [
             plotting.GridRow(
-                "\n".join(wrap(row.label, HEADING_LETTERS)),
+                row.label,
                 [motion_rows.fitted(picture, self._size) for picture in row.pictures]
                 or [None] * len(columns),
                 [""] * len(columns),
             )
             for row in self._rows()
         ]
-        figure = plotting.draw_grid(
-            rows, columns, title, self._config.motion.picture_px / plotting.PNG_DPI
-        )
-        across, up = LEGEND_INCHES / figure.get_size_inches()
+        column_inches = plotting.column_inches(len(columns))
+        figure = plotting.draw_grid(rows, columns, title, column_inches)
+        # Large images raise the PNG file's resolution, so that none of their pixels is lost.
+        figure.set_dpi(self._config.motion.picture_px / column_inches)
+        across, up = (plotting.CORNER_INCHES - plotting.GAP_INCHES) / figure.get_size_inches()
         plotting.show_image(
             figure.add_axes((0, 1 - up, across, up)), motion_rows.colour_wheel(LEGEND_PX)
         )

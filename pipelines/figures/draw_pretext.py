@@ -1,9 +1,12 @@
 """Command: compare a MoSI network's Grad-CAM maps with the optical flow magnitude.
 
 Follows MoSI's Figures 1, 4 and 8: Grad-CAM of the last stage on real videos, without fine-tuning.
+The baseline is the untrained network: even its maps can correlate with the flow, for example if
+both peak in the centre.
 """
 
 import math
+from collections.abc import Iterable
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
@@ -11,6 +14,7 @@ from typing import NamedTuple
 import msgspec
 import numpy as np
 import torch
+from torch.optim.swa_utils import update_bn
 
 from pipelines.clips.clip_dataset import ViewDataset
 from pipelines.data.select_source import read_source
@@ -21,7 +25,9 @@ from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Files, log, run
 from pipelines.io.errors import ConfigError
 from pipelines.io.progress import counted
-from pipelines.models.weights import load_classifier
+from pipelines.models.backbones import NUM_CHANNELS
+from pipelines.models.heads import Classifier, build_classifier
+from pipelines.models.weights import ModelMeta, load_classifier
 from pipelines.pretraining.pretrain_mosi import label_pool
 from pipelines.settings.clips import ClipConfig
 from pipelines.training.clip_sources import open_clip_source
@@ -33,6 +39,9 @@ MAX_VIDEOS = 200
 NUM_SHOWN = 4
 # Flow whose maximum magnitude is below this is treated as noise.
 MIN_MOTION_PX = 1.0
+NUM_CALIBRATION_CLIPS = 8
+
+RESULTS_VERSION = 2
 
 
 class DrawPretext(plotting.FigureArguments, kw_only=True):
@@ -44,6 +53,7 @@ class DrawPretext(plotting.FigureArguments, kw_only=True):
     clips: ClipConfig
     granularity: int  # MoSI's number of speeds per direction, K
     axes: str
+    seed: int = 0  # that of the pretraining, which gives the untrained network its weights
 
 
 class Saliency(NamedTuple):
@@ -53,6 +63,8 @@ class Saliency(NamedTuple):
     heat: FloatArray  # Grad-CAM averaged over the clip, (H, W)
     magnitude: FloatArray  # flow magnitude in px per stored frame, (H, W)
     label: str  # predicted pseudo motion
+    untrained_agreement: float = math.nan
+    untrained_heat: FloatArray | None = None
 
 
 def main(args: DrawPretext) -> None:
@@ -70,32 +82,65 @@ def main(args: DrawPretext) -> None:
     model.to(device)
     video_ids = source.usable(read_source(args.source))
     sample = [video_ids[index] for index in plotting.spaced(video_ids, MAX_VIDEOS)]
+    calibration_ids = [sample[index] for index in plotting.spaced(sample, NUM_CALIBRATION_CLIPS)]
+    clips = [middle_clip(video_id, frames, args.clips)[0] for video_id in calibration_ids]
+    untrained = untrained_network(meta, args.seed, torch.cat(clips).to(device))
     saliencies = []
     for video_id in counted(sample, len(sample), "Grad-CAM"):
         clip, image = middle_clip(video_id, frames, args.clips)
         magnitude = flow_magnitude(video_id, flow, args.clips)
-        with torch.no_grad():
-            output = model(clip.to(device)).argmax(1)
-        heat = grad_cam(model, clip.to(device), output)[0].mean(0)
-        label = speed_name(*speeds[int(output)])
-        has_motion = magnitude.max() >= MIN_MOTION_PX
-        correlation = agreement(heat, magnitude) if has_motion else math.nan
-        saliencies.append(Saliency(correlation, video_id, image, heat, magnitude, label))
+        if magnitude.max() < MIN_MOTION_PX:
+            continue
+        output, heat = mean_grad_cam(model, clip.to(device))
+        _, untrained_heat = mean_grad_cam(untrained, clip.to(device))
+        trained = agreement(heat, magnitude), video_id, image, heat, magnitude
+        baseline = agreement(untrained_heat, magnitude), untrained_heat
+        saliencies.append(Saliency(*trained, speed_name(*speeds[output]), *baseline))
     rows = grid_rows(saliencies)
     if not rows:
         raise ConfigError(
             f"{args.source}: none of {len(sample)} videos has both a Grad-CAM response and "
             f"flow of at least {MIN_MOTION_PX:g} px per frame; expected videos with motion"
         )
-    columns = ("middle frame", "Grad-CAM", "flow magnitude")
-    correlations = [
-        saliency.agreement for saliency in saliencies if not math.isnan(saliency.agreement)
-    ]
-    summary = f"median of {len(correlations)} videos: {median(correlations):+.2f}"
-    title = f"{args.title}\ncorrelation, {summary}"
-    figure = plotting.draw_grid(rows, columns, title)
+    scored = [saliency for saliency in saliencies if not math.isnan(saliency.agreement)]
+    title = (
+        f"{args.title}\nmedian correlation r with the flow: "
+        f"{median_text(saliency.agreement for saliency in scored)}; "
+        f"untrained {median_text(saliency.untrained_agreement for saliency in scored)}"
+    )
+    columns = ("middle frame", "flow", "Grad-CAM", "untrained")
+    figure = plotting.draw_grid(rows, columns, title, rows_per_line=2)
     plotting.write_figure(figure, args, title)
-    log.info("%s: %s; %d videos analysed", args.png, title, len(saliencies))
+    log.info("%s: %s; %d videos analysed", args.png, title, len(sample))
+
+
+def untrained_network(meta: ModelMeta, seed: int, clips: torch.Tensor) -> Classifier:
+    """Return a network with a seed's initial weights, and the batch norm statistics of `clips`.
+
+    A training adapts these statistics even if it learns nothing, and they change the maps.
+    """
+    model = build_classifier(meta.backbone, NUM_CHANNELS["rgb"], meta.num_classes, 0.0, seed)
+    update_bn([clips], model.to(clips.device))
+    return model.eval()
+
+
+def mean_grad_cam(model: Classifier, clip: torch.Tensor) -> tuple[int, FloatArray]:
+    """Return a network's predicted output, and its Grad-CAM averaged over the clip, (H, W)."""
+    with torch.no_grad():
+        output = model(clip).argmax(1)
+    return int(output), grad_cam(model, clip, output)[0].mean(0)
+
+
+def median_text(correlations: Iterable[float]) -> str:
+    """Format the median of the correlations that are defined.
+
+    >>> median_text([0.1, math.nan, 0.3]), median_text([math.nan])
+    ('+0.20 (2 videos)', 'undefined')
+    """
+    defined = [value for value in correlations if not math.isnan(value)]
+    if not defined:
+        return "undefined"
+    return f"{median(defined):+.2f} ({len(defined)} {'videos' if len(defined) > 1 else 'video'})"
 
 
 def flow_magnitude(video_id: str, flow: FlowStore, config: ClipConfig) -> FloatArray:
@@ -136,26 +181,26 @@ def grid_rows(saliencies: list[Saliency]) -> list[plotting.GridRow]:
     )
     if len(ordered) > 2 * NUM_SHOWN:
         ordered = [*ordered[:NUM_SHOWN], *ordered[-NUM_SHOWN:]]
-    return [
-        plotting.GridRow(
-            f"correlation\n{saliency.agreement:+.2f}",
-            [
-                saliency.image,
-                plotting.overlay_heat_map(
-                    saliency.image, saliency.heat / max(saliency.heat.max(), 1e-12)
-                ),
-                plotting.overlay_heat_map(
-                    saliency.image, saliency.magnitude / saliency.magnitude.max()
-                ),
-            ],
-            [
-                saliency.video_id.rpartition("/")[2],
-                saliency.label,
-                f"at most {saliency.magnitude.max():.1f} px per frame",
-            ],
-        )
-        for saliency in ordered
+    return [_grid_row(saliency) for saliency in ordered]
+
+
+def _grid_row(saliency: Saliency) -> plotting.GridRow:
+    maps = saliency.magnitude, saliency.heat, saliency.untrained_heat
+    overlays = [
+        None
+        if heat is None
+        else plotting.overlay_heat_map(saliency.image, heat / max(heat.max(), 1e-12))
+        for heat in maps
     ]
+    correlations = [
+        "r undefined" if math.isnan(value) else f"r = {value:+.2f}"
+        for value in (saliency.agreement, saliency.untrained_agreement)
+    ]
+    return plotting.GridRow(
+        f"{saliency.video_id.rpartition('/')[2]}, predicted: {saliency.label}",
+        [saliency.image, *overlays],
+        ["", f"up to {saliency.magnitude.max():.1f} px per frame", *correlations],
+    )
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@
 This is the qualitative counterpart of MotionFit's section 4.5 and Table 7.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import numpy as np
@@ -11,33 +11,46 @@ import pandas as pd
 
 from pipelines.evaluation.prediction_store import read_retrieved
 from pipelines.figures import plotting
+from pipelines.figures.chosen_videos import check_tested
 from pipelines.io.command import Files, log, run
 from pipelines.video.frame_store import FrameStore
 
 NUM_QUERIES = 8
 NUM_NEIGHBOURS = 5
 
+RESULTS_VERSION = 2
+
 
 class DrawRetrieval(plotting.FigureArguments, kw_only=True):
     index: Files
     frames: Files
     retrieved: Path
+    videos: tuple[str, ...] = ()  # ids of the queries to show; by default see `select_queries`
 
 
 def main(args: DrawRetrieval) -> None:
-    """Draw up to NUM_QUERIES queries, half with a correct nearest neighbour and half without."""
     frames = FrameStore(args.frames)
     retrieved = read_retrieved(args.retrieved)
-    queries = select_queries(retrieved, NUM_QUERIES)
+    if args.videos:
+        queries = chosen_queries(retrieved, args.videos)
+    else:
+        queries = select_queries(retrieved, NUM_QUERIES)
     num_neighbours = min(NUM_NEIGHBOURS, *map(len, retrieved["neighbours"]))
-    shown = {*queries["video_id"], *(v for neighbours in queries["neighbours"] for v in neighbours)}
+    shown = {*queries["video_id"]}.union(*(ids[:num_neighbours] for ids in queries["neighbours"]))
     pictures = {video_id: plotting.middle_frame(frames, video_id) for video_id in sorted(shown)}
     columns = ["query", *(f"rank {rank + 1}" for rank in range(num_neighbours))]
-    figure = plotting.draw_grid(
-        retrieval_rows(queries, pictures, num_neighbours), columns, args.title
-    )
+    title = f"{args.title}\nnearest training videos, with their class and distance"
+    figure = plotting.draw_grid(retrieval_rows(queries, pictures, num_neighbours), columns, title)
     plotting.write_figure(figure, args)
     log.info("%s: %d of %d queries", args.png, len(queries), len(retrieved))
+
+
+def chosen_queries(retrieved: pd.DataFrame, video_ids: Sequence[str]) -> pd.DataFrame:
+    """Return one query per video, in their order. If clips are retrieved, it is the middle one."""
+    positions = retrieved.groupby("video_id").indices
+    check_tested("figures.retrieval.videos", video_ids, positions)
+    by_video = [positions[video_id] for video_id in video_ids]
+    return retrieved.iloc[[clips[len(clips) // 2] for clips in by_video]]
 
 
 def select_queries(retrieved: pd.DataFrame, num_queries: int) -> pd.DataFrame:
@@ -62,12 +75,11 @@ def retrieval_rows(
         ]
         neighbours = zip(verdicts, query["neighbour_labels"], query["distances"], strict=True)
         captions = [
-            f"{verdict}: {label}\ndistance {distance:.3f}"
-            for verdict, label, distance in neighbours
+            f"{label}\n{verdict}, {distance:.3f}" for verdict, label, distance in neighbours
         ]
         rows.append(
             plotting.GridRow(
-                f"nearest\n{verdicts[0]}",
+                query["video_id"].rpartition("/")[2],
                 [pictures[video_id] for video_id in shown],
                 [str(query["label"]), *captions[:num_neighbours]],
             )

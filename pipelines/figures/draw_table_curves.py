@@ -1,23 +1,24 @@
 """Command: plot the accuracies in a results table against the parameter that its rows vary."""
 
 import math
+import re
 from pathlib import Path
-from textwrap import wrap
 
 import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from pipelines.figures import plotting
+from pipelines.figures.text_layout import text_height, text_width, wrapped
 from pipelines.io.command import log, run
 from pipelines.io.csv_rows import cell_text
 from pipelines.io.errors import ContractError
 from pipelines.settings.evaluation import CurveDefinition
 
 NUM_COLUMNS = 2
-PANEL_INCHES = 5.0
-# Line width for wrapping titles and labels, in characters.
-LETTERS_PER_PANEL = 60
+PANEL_HEIGHT_INCHES = 2.6
+# Width of a legend entry without its text.
+HANDLE_INCHES = 0.7
 WORDS = {
     "top1": "top-1 (%)",
     "top5": "top-5 (%)",
@@ -25,6 +26,8 @@ WORDS = {
     "percent_of_supervised": "relative to supervised accuracy (%)",
     "gain": "gain (points)",
 }
+
+RESULTS_VERSION = 2
 
 
 class DrawTableCurves(plotting.FigureArguments, kw_only=True):
@@ -56,13 +59,15 @@ def draw_table_curves(table: pd.DataFrame, definition: CurveDefinition, title: s
         )
     if (table["status"] == "smoke").any():
         title = f"{title} (smoke test: the numbers are meaningless)"
+    width = plotting.PAGE_INCHES / NUM_COLUMNS if len(points) > 1 else 0.75 * plotting.PAGE_INCHES
     with plotting.house_style():
-        figure, grid = plotting.panels(len(points), NUM_COLUMNS, PANEL_INCHES, 3.6)
+        figure, grid = plotting.panels(len(points), NUM_COLUMNS, width, PANEL_HEIGHT_INCHES)
         for axes, (measure, by) in zip(grid, points.items(), strict=True):
             _draw(axes, by, definition)
-            axes.set_ylabel(WORDS.get(measure, measure.replace("recall_", "R@")))
-        width = LETTERS_PER_PANEL * min(len(points), NUM_COLUMNS)
-        figure.suptitle("\n".join(wrap(title, width)), fontsize=10)
+            axes.set_xlabel(wrapped(definition.x, 0.8 * width, plotting.HEADING_PT))
+            axes.set_ylabel(WORDS.get(measure, re.sub(r"recall_(\d+)", r"R@\1 (%)", measure)))
+        _add_legend(figure)
+        plotting.add_title(figure, title)
     return figure
 
 
@@ -74,28 +79,46 @@ def read_points(table: pd.DataFrame, measure: str) -> pd.DataFrame:
 
 def _draw(axes: Axes, points: pd.DataFrame, definition: CurveDefinition) -> None:
     for number, (name, x_by_row) in enumerate(definition.curves.items()):
-        style = plotting.series_style(number) | {"markersize": 4}
+        style = plotting.series_style(number) | {"markersize": 5, "linewidth": 1}
         ordered = points.assign(x=points.index.map(x_by_row)).dropna(subset="x").sort_values("x")
         measured, published = (ordered.dropna(subset=kind) for kind in ("mean", "published"))
         if len(measured):
             x, mean, spread = measured["x"], measured["mean"], measured["std"].fillna(0)
-            axes.errorbar(x, mean, spread, capsize=2, label=name, **style)
+            # The legend shows the line alone, since an error bar would hide its marker's shape.
+            axes.errorbar(x, mean, spread, capsize=2, **style).lines[0].set_label(name)
         if len(published):
             hollow = style | {"markerfacecolor": "white", "linestyle": ":"}
             axes.plot(published["x"], published["published"], label=f"{name}, published", **hollow)
     for number, (name, row) in enumerate(definition.levels.items()):
         if row in points.index and not math.isnan(level := points["mean"][row]):
             colour = plotting.series_style(len(definition.curves) + number)["color"]
-            line = ("--", "-.", (0, (1, 1)))[number % 3]
-            axes.axhline(level, color=colour, linestyle=line, label=name)
+            # A dash and up to two dots: with the colours, 24 different lines.
+            dashes = (4, 1.5, *(1, 1.5) * (number % 3))
+            axes.axhline(level, color=colour, dashes=dashes, linewidth=1, label=name)
     axes.set_xscale(definition.scale)
     plotted = points.dropna(how="all").index
     curves = definition.curves.values()
     ticks = sorted({x for curve in curves for row, x in curve.items() if row in plotted})
     axes.set_xticks(ticks, [f"{x:g}" for x in ticks])
     axes.minorticks_off()
-    axes.set_xlabel("\n".join(wrap(definition.x, LETTERS_PER_PANEL)))
-    axes.legend(fontsize=7)
+
+
+def _add_legend(figure: Figure) -> None:
+    """Add one legend below all panels, where it hides no data, and make room for it."""
+    width, height = figure.get_size_inches()
+    handles = {
+        wrapped(label, width - HANDLE_INCHES, plotting.SMALL_PT): handle
+        for axes in figure.axes
+        for handle, label in zip(*axes.get_legend_handles_labels(), strict=True)
+    }
+    labels = [*handles]
+    widest = HANDLE_INCHES + max(text_width(label, plotting.SMALL_PT) for label in labels)
+    num_columns = max(1, int(width / widest))
+    heights = [text_height(label, plotting.SMALL_PT) + 0.04 for label in labels]
+    figure.set_figheight(height + sum(heights) / num_columns + max(heights))
+    figure.legend(
+        handles.values(), labels, loc="outside lower center", ncols=num_columns, handlelength=4
+    )
 
 
 if __name__ == "__main__":

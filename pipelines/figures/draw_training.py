@@ -6,6 +6,7 @@ import pandas as pd
 from matplotlib.figure import Figure
 
 from pipelines.figures import plotting
+from pipelines.figures.text_layout import wrapped
 from pipelines.io.command import log, run
 from pipelines.io.errors import ContractError
 from pipelines.training.history_store import read_history
@@ -16,8 +17,11 @@ WORDS = {
     "cluster_largest": "largest cluster (fraction)",
 }
 NUM_COLUMNS = 3
+PANEL_INCHES = plotting.PAGE_INCHES / NUM_COLUMNS
 # Curves with more points than this are plotted without markers.
 MAX_MARKERS = 40
+
+RESULTS_VERSION = 2
 
 
 class DrawTraining(plotting.FigureArguments, kw_only=True):
@@ -36,16 +40,17 @@ def draw_curves(history: pd.DataFrame, title: str) -> Figure:
     """Plot each logged quantity against the training step."""
     measured = [name for name in history.columns if name != "step" and history[name].notna().any()]
     with plotting.house_style():
-        figure, grid = plotting.panels(len(measured), NUM_COLUMNS, 3.2, 2.3)
+        figure, grid = plotting.panels(len(measured), NUM_COLUMNS, PANEL_INCHES, 1.7)
         for axes, name in zip(grid, measured, strict=True):
             curve = history[["step", name]].dropna()
             values = curve[name] * (100 if name == "top1" else 1)
             marker = plotting.MARKERS[0] if len(curve) <= MAX_MARKERS else ""
             axes.plot(curve["step"], values, color=plotting.COLOURS[0], marker=marker, markersize=3)
             axes.set_xlabel("training step")
-            axes.set_title(quantity(name))
+            axes.locator_params(axis="x", nbins=4, integer=True)
+            axes.set_title(wrapped(quantity(name), 0.8 * PANEL_INCHES, plotting.HEADING_PT))
             axes.ticklabel_format(axis="y", scilimits=(-3, 4))
-        figure.suptitle(plotting.shortened(title), fontsize=10)
+        plotting.add_title(figure, title)
     return figure
 
 

@@ -1,6 +1,7 @@
 """Shared plot style, image grids, and saving of figures with their provenance.
 
-Figures are built without pyplot, so there is no global state and no display is needed.
+Figures are drawn at their printed size: as wide as a page's text, and as high as their content
+needs. They are built without pyplot, so there is no global state and no display is needed.
 """
 
 import json
@@ -12,24 +13,44 @@ import matplotlib as mpl
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.text import Text
 from numpy.typing import NDArray
 
+from pipelines.figures.text_layout import (
+    FONT,
+    font_families,
+    missing_glyphs,
+    text_height,
+    without_glyph_warnings,
+    wrapped,
+)
 from pipelines.io.arrays import FloatArray
 from pipelines.io.atomic import atomic_path
-from pipelines.io.command import Arguments, Output
+from pipelines.io.command import Arguments, Output, log
+from pipelines.io.errors import listed
 from pipelines.video.frame_store import FrameStore
 
 ImageArray = NDArray[np.uint8]
 
-# Okabe and Ito, "Color Universal Design", 2008, without its yellow, which is faint on white.
-COLOURS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9", "#000000")
-# Markers keep series distinguishable in greyscale.
-MARKERS = ("o", "s", "^", "D", "v", "P", "X")
+# Okabe and Ito, "Color Universal Design", 2008. Paul Tol's wine replaces its yellow, which is faint
+# on white.
+COLOURS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9", "#000000", "#882255")
+# Markers keep series distinguishable in greyscale. Their number and that of the colours are
+# coprime, so 120 series have different pairs.
+MARKERS = ("o", "s", "^", "D", "v", "P", "X", "*", "<", ">", "p", "d", "+", "x", "1")
+PAGE_INCHES = 6.5
+# Font sizes in points: of the title, of headings and axis labels, and of all other text.
+TITLE_PT, HEADING_PT, SMALL_PT = 9, 8, 7
 STYLE: dict[Any, Any] = {
-    "font.size": 9,
+    "font.family": [FONT, "sans-serif"],
+    "font.size": HEADING_PT,
+    "xtick.labelsize": SMALL_PT,
+    "ytick.labelsize": SMALL_PT,
+    "legend.fontsize": SMALL_PT,
+    "legend.frameon": False,
     # Names of classes and videos may hold dollar signs.
     "text.parse_math": False,
-    "axes.titlesize": 9,
+    "axes.titlesize": HEADING_PT,
     "axes.spines.top": False,
     "axes.spines.right": False,
     "axes.grid": True,
@@ -37,17 +58,17 @@ STYLE: dict[Any, Any] = {
     "axes.axisbelow": True,
     # Makes SVG output reproducible.
     "svg.hashsalt": "figure",
+    # Text stays text, which can be searched and edited.
+    "svg.fonttype": "none",
     "path.simplify": True,
 }
 # Context manager that applies `STYLE`; use it for both drawing and saving.
 house_style = partial(mpl.rc_context, STYLE)
-LONGEST_TITLE = 100
 
 
 def series_style(number: int) -> dict[str, Any]:
     """Return the colour and marker of series `number`."""
-    index = number % len(COLOURS)
-    return {"color": COLOURS[index], "marker": MARKERS[index]}
+    return {"color": COLOURS[number % len(COLOURS)], "marker": MARKERS[number % len(MARKERS)]}
 
 
 def panels(
@@ -63,15 +84,27 @@ def panels(
     return figure, grid[:num_panels]
 
 
+def add_title(figure: Figure, title: str) -> None:
+    """Add a title to a figure with constrained layout, which grows by the title's height."""
+    width, height = figure.get_size_inches()
+    title = wrapped(title, width - 2 * GAP_INCHES, TITLE_PT)
+    figure.set_figheight(height + text_height(title, TITLE_PT))
+    figure.suptitle(title, fontsize=TITLE_PT)
+
+
 def show_image(axes: Axes, picture: ImageArray, title: str = "") -> None:
-    """Show an image without axes, with a small title."""
-    axes.imshow(picture, interpolation="nearest", aspect="equal")
+    """Show an image without axes, with a small title. An SVG file gets its original pixels."""
+    axes.imshow(picture, interpolation="none", aspect="equal")
     axes.set_axis_off()
-    axes.set_title(shortened(title), fontsize=7)
+    # Even hidden ticks take most of the time of a large grid.
+    axes.set(xticks=[], yticks=[])
+    axes.set_title(title, fontsize=SMALL_PT)
 
 
-def shortened(text: str, length: int = LONGEST_TITLE) -> str:
+def shortened(text: str, length: int = 100) -> str:
     """Shorten a text to `length` characters with an ellipsis in the middle.
+
+    Legacy (0.12): for users' scripts. Our figures wrap their text instead.
 
     >>> shortened("abcdefghij", 7)
     'abc…hij'
@@ -96,9 +129,12 @@ def spaced(names: Sequence[str], limit: int) -> list[int]:
 # A colour map with monotonic lightness, readable in greyscale.
 HEAT_COLOURS = "plasma"
 HEAT_SHARE = 0.6
-PICTURE_INCHES = 1.5
-LETTER_INCHES = 0.08, 0.15
-LONGEST_CAPTION = 34
+# The largest image, and the narrowest column. Many columns make a grid wider than a page.
+PICTURE_INCHES, MIN_COLUMN_INCHES = 1.5, 0.7
+GAP_INCHES = 0.04
+ROW_GAP_INCHES = 0.08
+# The corners beside a grid's title stay free for a legend.
+CORNER_INCHES = 0.4
 
 
 class GridRow(NamedTuple):
@@ -123,33 +159,116 @@ def overlay_heat_map(picture: ImageArray, heat: FloatArray) -> ImageArray:
     return np.round(255 * mixed).astype(np.uint8)
 
 
+def column_inches(num_columns: int, side: float = PICTURE_INCHES, rows_per_line: int = 1) -> float:
+    """Return the width of a grid's columns: at most `side`, and so that they fit on a page."""
+    row_width = (PAGE_INCHES - (rows_per_line - 1) * ROW_GAP_INCHES - GAP_INCHES) / rows_per_line
+    return max(MIN_COLUMN_INCHES, min(side, row_width / num_columns - GAP_INCHES))
+
+
+class _Page:
+    """A figure that is filled from the top. Positions are in inches from its top left corner."""
+
+    def __init__(self, width: float) -> None:
+        self.figure = Figure(figsize=(width, 1))
+        self._boxes: dict[Axes, tuple[float, float, float, float]] = {}
+        self._texts: dict[Text, tuple[float, float]] = {}
+
+    def add_text(
+        self, text: str, left: float, top: float, width: float, size: float, align: str = "center"
+    ) -> float:
+        """Wrap a text into `width`, and return its bottom."""
+        if not text:
+            return top
+        text = wrapped(text, width, size)
+        artist = self.figure.text(0, 0, text, size=size, ha=align, va="top")
+        self._texts[artist] = left + (width / 2 if align == "center" else 0), top
+        return top + text_height(text, size)
+
+    def add_axes(self, left: float, top: float, width: float, height: float) -> Axes:
+        axes = self.figure.add_axes((0, 0, 1, 1))
+        self._boxes[axes] = left, top, width, height
+        return axes
+
+    def finished(self, page_height: float) -> Figure:
+        """Move everything to its position, now that the height is known."""
+        page_width = self.figure.get_figwidth()
+        self.figure.set_figheight(page_height)
+        for text, (x, top) in self._texts.items():
+            text.set_position((x / page_width, 1 - top / page_height))
+        for axes, (left, top, width, height) in self._boxes.items():
+            bottom = 1 - (top + height) / page_height
+            axes.set_position((left / page_width, bottom, width / page_width, height / page_height))
+        return self.figure
+
+
 def draw_grid(
-    rows: Sequence[GridRow], columns: Sequence[str], title: str, side: float = PICTURE_INCHES
+    rows: Sequence[GridRow],
+    columns: Sequence[str],
+    title: str,
+    side: float = PICTURE_INCHES,
+    rows_per_line: int = 1,
+    chart_inches: float = 0,
 ) -> Figure:
-    """Draw a non-empty grid of captioned images, each `side` inches wide."""
-    headings = [row.heading.splitlines() for row in rows]
-    letters = max(len(line) for lines in headings for line in lines)
+    """Draw a non-empty grid of images, with headings above the rows and captions below the images.
+
+    An image's longer side is at most `side` inches. `rows_per_line` puts several rows side by side.
+    `chart_inches` is the height of empty axes above the grid, which are the figure's first.
+    """
+    rows_per_line = min(rows_per_line, len(rows))
+    column = column_inches(len(columns), side, rows_per_line)
+    pitch = column + GAP_INCHES
+    row_pitch = len(columns) * pitch + ROW_GAP_INCHES
+    grid_width = rows_per_line * row_pitch - ROW_GAP_INCHES - GAP_INCHES
+    width = max(grid_width + 2 * GAP_INCHES, PAGE_INCHES)
+    lefts = [(width - grid_width) / 2 + number * row_pitch for number in range(rows_per_line)]
     with house_style():
-        width = LETTER_INCHES[0] * letters + side * len(columns)
-        height = 0.8 + len(rows) * (max(side, LETTER_INCHES[1] * max(map(len, headings))) + 0.25)
-        figure = Figure(figsize=(width, height), layout="constrained")
-        grid = figure.subplots(len(rows), len(columns), squeeze=False)
-        for row, cells in zip(rows, grid, strict=True):
-            for axes, picture, caption in zip(cells, row.pictures, row.captions, strict=True):
-                axes.set_axis_off()
-                if picture is not None:
-                    show_image(axes, picture, shortened(caption, LONGEST_CAPTION))
-            cells[0].text(
-                -0.08, 0.5, row.heading, transform=cells[0].transAxes, ha="right", va="center"
+        page = _Page(width)
+        top = page.add_text(title, CORNER_INCHES, GAP_INCHES, width - 2 * CORNER_INCHES, TITLE_PT)
+        top = max(top + ROW_GAP_INCHES, CORNER_INCHES)
+        if chart_inches:
+            page.add_axes(GAP_INCHES, top, width - 2 * GAP_INCHES, chart_inches)
+            top += chart_inches + ROW_GAP_INCHES
+        top = GAP_INCHES + max(
+            page.add_text(name, left + number * pitch, top, column, HEADING_PT)
+            for left in lefts
+            for number, name in enumerate(columns)
+        )
+        for first in range(0, len(rows), rows_per_line):
+            line = list(zip(lefts, rows[first : first + rows_per_line], strict=False))
+            top = max(
+                page.add_text(row.heading, left, top, len(columns) * pitch, SMALL_PT, "left")
+                for left, row in line
             )
-        for axes, name in zip(grid[0], columns, strict=True):
-            axes.set_title(f"{name}\n{axes.get_title()}", fontsize=8)
-        figure.suptitle(shortened(title), fontsize=10)
-    return figure
+            top = ROW_GAP_INCHES + max(
+                _add_cell(page, *cell, left + number * pitch, top, column, side)
+                for left, row in line
+                for number, cell in enumerate(zip(row.pictures, row.captions, strict=True))
+            )
+        return page.finished(top)
+
+
+def _add_cell(
+    page: _Page,
+    picture: ImageArray | None,
+    caption: str,
+    left: float,
+    top: float,
+    column: float,
+    side: float,
+) -> float:
+    """Add an image with its caption to a column of width `column`, and return their bottom."""
+    if picture is None:
+        return top
+    height_px, width_px = picture.shape[:2]
+    scale = min(column / width_px, side / height_px)
+    width, height = scale * width_px, scale * height_px
+    show_image(page.add_axes(left + (column - width) / 2, top, width, height), picture)
+    return page.add_text(caption, left, top + height + GAP_INCHES / 2, column, SMALL_PT)
 
 
 VERSION = "1"
-PNG_DPI = 150
+# A figure with a higher resolution of its own keeps it.
+PNG_DPI = 300
 
 
 class FigureTexts(NamedTuple):
@@ -179,11 +298,26 @@ def write_figure(figure: Figure, args: FigureArguments, title: str = "", **texts
     `title` overrides `args.title` in the metadata, and `texts` adds PNG text chunks.
     """
     stamp, title = json.dumps(args.stamp()), title or args.title
-    with house_style():
+    with house_style(), without_glyph_warnings():
+        _choose_fonts(figure)
         with atomic_path(args.svg) as partial:
             # Omit the date, for reproducible output.
             about = {"Title": title, "Description": stamp, "Date": None}
             figure.savefig(partial, format="svg", metadata=about)
         with atomic_path(args.png) as partial:
             chunks = FigureTexts("figure", VERSION, title, stamp)._asdict()
-            figure.savefig(partial, format="png", dpi=PNG_DPI, metadata=chunks | texts)
+            dpi = max(PNG_DPI, figure.dpi)
+            figure.savefig(partial, format="png", dpi=dpi, metadata=chunks | texts)
+
+
+def _choose_fonts(figure: Figure) -> None:
+    """Give each text the fonts for its script, and warn if there is none."""
+    texts = figure.findobj(Text)
+    for text in texts:
+        text.set_fontfamily(font_families(text.get_text()))
+    if missing := missing_glyphs("".join(text.get_text() for text in texts)):
+        log.warning(
+            "no installed font has the characters %s, so the PNG file shows boxes for them. Use "
+            "the SVG file, or install a font such as Noto Sans and delete the figure",
+            listed(missing),
+        )

@@ -1,21 +1,26 @@
 """Settings for `rules/figures.smk`."""
 
+import unicodedata
+
 import msgspec
 
 from pipelines.data.manifest import shard_of
-from pipelines.io.errors import ConfigError, check_one_of
+from pipelines.io.errors import ConfigError, check_one_of, listed, nearest
 from pipelines.plan.datasets import blaming
 from pipelines.plan.evaluation import CLIPS, retrieve
 from pipelines.plan.finished_tables import frozen_initial_model, with_finished
 from pipelines.plan.flow import clip_stores, flow_of_edges, weights_digest
-from pipelines.plan.kept_checkpoints import inherited_normalisation
+from pipelines.plan.kept_checkpoints import inherited_normalisation, stage_of
 from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import pretrained, recipe_of
 from pipelines.plan.runs import check_target, declared, runs, unavailable
-from pipelines.plan.stage import Stage
+from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.plan.table_rows import definition, find_row, row_config, row_target
 from pipelines.settings.methods import ROWS_WITHOUT_NETWORK
 from pipelines.settings.sections import Section, as_given
+
+# The figure `clusters` has a row of images for each; 400 rows make a PNG file of 1 GB in memory.
+MAX_CLUSTERS = 400
 
 
 def draw_motion(plan: Plan, preset: str, dataset: str, video: str) -> Stage:
@@ -48,6 +53,12 @@ def draw_classes(plan: Plan, target: str, row: str) -> Stage:
 def draw_clusters(
     plan: Plan, preset: str, recipe: str, source: str, seed: int, num_clusters: str
 ) -> Stage:
+    if not 1 <= int(num_clusters) <= MAX_CLUSTERS:
+        raise ConfigError(
+            f"k{num_clusters}: expected 1 to {MAX_CLUSTERS} clusters, since the figure shows each. "
+            "For some of Video LA's many clusters, ask for "
+            f"results/figures/learned_clusters/{preset}/{recipe}/{source}/seed{seed}.png"
+        )
     frozen = frozen_initial_model(plan, preset, recipe, source, seed)
     preset, method = _recipe(plan, preset, recipe)
     model = frozen or pretrained(plan, preset, method, source, seed)
@@ -57,6 +68,28 @@ def draw_clusters(
         settings | {"title": f"{recipe}, pretrained on {source}"},
         model=model,
         **clip_stores(plan, preset, plan.datasets.in_source(source), ["rgb"], CLIPS),
+    )
+
+
+def draw_learned_clusters(plan: Plan, preset: str, recipe: str, source: str, seed: int) -> Stage:
+    """Plot clusters of a local aggregation recipe, from the settings and inputs of its training."""
+    frozen = frozen_initial_model(plan, preset, recipe, source, seed)
+    preset, method = _recipe(plan, preset, recipe)
+    _check_objective(
+        plan, preset, method, "local_aggregation", f"{recipe} is not a Video LA recipe"
+    )
+    model = frozen or pretrained(plan, preset, method, source, seed)
+    training = stage_of(plan, model)
+    if not training.settings:
+        raise ConfigError(f"{model}: its folder was deleted; run without the profile frozen")
+    trained = training.settings["recipe"]
+    stores = ("dataset", "index", "frames", "clusters", "vectors", "whole_source")
+    return Stage(
+        {"clips": trained["clips"], "options": trained["options"], "seed": seed}
+        | {"title": f"{recipe}, pretrained on {source}"},
+        model=model,
+        pretraining=ADDRESS.findall(model)[0],
+        **{key: value for key, value in training.made_from.items() if key in stores},
     )
 
 
@@ -97,13 +130,41 @@ def draw_attention(plan: Plan, target: str, protocol: str, row: str, other: str)
             f"{protocol}: expected rows with the same {CLIPS}, but those of {row} and {other} "
             "differ; choose other rows"
         )
-    title = f"{target}, {protocol}: where networks see what they predict"
+    title = f"{target}, {protocol}: Grad-CAM of the predicted class"
+    videos = _chosen_videos(plan, "attention", target, shown[0].split)
     return Stage(
-        {"clips": as_given(clips), "names": [row, other], "title": title},
+        {"clips": as_given(clips), "names": [row, other], "videos": videos, "title": title},
         models=[run.model for run in shown],
         predictions=[run.predictions for run in shown],
         **clip_stores(plan, preset, plan.dataset(target), ["rgb"], CLIPS),
     )
+
+
+def _chosen_videos(plan: Plan, figure: str, target: str, split: str) -> list[str]:
+    """Return the ids in `figures.FIGURE.videos`; refuse any that is no test video of the split."""
+    key, dataset = f"figures.{figure}.videos", plan.dataset(target)
+    chosen: list[str] = plan.setting(plan.preset(target), key)
+    if not chosen:
+        return []
+    # Several targets may share a preset.
+    other_datasets = tuple(f"{name}/" for name in plan.settings.datasets if name != dataset)
+    chosen = [name for name in chosen if not name.startswith(other_datasets)] or chosen
+    videos = plan.datasets.videos(dataset).videos
+    # macOS stores the accents in file names as separate characters, and nobody types them so.
+    by_name = {unicodedata.normalize("NFC", video.video_id): video for video in videos}
+    test_ids = [video.video_id for video in videos if video.roles.get(split) == "test"]
+    video_ids = []
+    for name in chosen:
+        video = by_name.get(unicodedata.normalize("NFC", name))
+        if video is None or video.roles.get(split) != "test":
+            found = "which is not tested there" if video else "which is no video of this dataset"
+            similar = nearest(name, test_ids)
+            raise ConfigError(
+                f"{key}: expected ids of test videos of {dataset}.{split}, found {name!r}, "
+                f"{found}. Choose others, such as {similar or listed(test_ids, 2)}"
+            )
+        video_ids.append(video.video_id)
+    return [*dict.fromkeys(video_ids)]
 
 
 def _clips_for(plan: Plan, preset: str, path: str, model: str) -> Section:
@@ -122,19 +183,23 @@ def draw_pretext(plan: Plan, preset: str, recipe: str, source: str, seed: int) -
     """Plot Grad-CAM of the pseudo-motion task, which only MoSI recipes have."""
     frozen = frozen_initial_model(plan, preset, recipe, source, seed)
     preset, method = _recipe(plan, preset, recipe)
-    recipes = plan.setting(preset, "pretraining")
-    of_mosi = [name for name, values in recipes.items() if values["objective"] == "mosi"]
-    if method not in of_mosi:
-        raise ConfigError(f"{recipe} is not a MoSI recipe; choices: {', '.join(of_mosi)}")
+    _check_objective(plan, preset, method, "mosi", f"{recipe} is not a MoSI recipe")
     motion = f"pretraining.{method}.options.motion"
     model = frozen or pretrained(plan, preset, method, source, seed)
     return Stage(
         plan.sections(preset, f"{motion}.granularity", f"{motion}.axes")
-        | {"clips": as_given(_clips_for(plan, preset, "clips", model))}
+        | {"clips": as_given(_clips_for(plan, preset, "clips", model)), "seed": seed}
         | {"title": f"{recipe}, pretrained on {source}, not fine-tuned"},
         model=model,
         **clip_stores(plan, preset, plan.datasets.in_source(source), ["rgb", "flow"], "clips"),
     )
+
+
+def _check_objective(plan: Plan, preset: str, method: str, objective: str, problem: str) -> None:
+    recipes = plan.setting(preset, "pretraining")
+    choices = [name for name, values in recipes.items() if values["objective"] == objective]
+    if method not in choices:
+        raise ConfigError(f"{problem}; choices: {', '.join(choices)}")
 
 
 def _recipe(plan: Plan, preset: str, recipe: str) -> tuple[str, str]:
@@ -149,9 +214,11 @@ def _recipe(plan: Plan, preset: str, recipe: str) -> tuple[str, str]:
 
 def draw_retrieval(plan: Plan, target: str, row: str, split: str, seed: int) -> Stage:
     _check_row(plan, target, row, ROWS_WITHOUT_NETWORK)
+    retrieval = retrieve(plan, target, row, split, seed)
+    videos = _chosen_videos(plan, "retrieval", target, split)
     return Stage(
-        {"title": f"{target}, {row} as pretrained, {split}"},
-        retrieval=retrieve(plan, target, row, split, seed),
+        {"videos": videos, "title": f"{target}, {row} as pretrained, {split}"},
+        retrieval=retrieval,
         **clip_stores(plan, plan.preset(target), plan.dataset(target), ["rgb"], CLIPS),
     )
 

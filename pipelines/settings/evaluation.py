@@ -145,10 +145,21 @@ class MotionFigure(Config):
     max_frames: Annotated[int, Meta(ge=2)] | None = 300
 
 
+class VideosFigure(Config):
+    """A figure of test videos."""
+
+    # Ids of the test videos to show, in this order, as in the dataset's manifest:
+    # ucf101/Archery/v_Archery_g01_c01. If the list has ids of several datasets, each figure takes
+    # those of its own. An empty list shows correct and wrong results, evenly spaced by id.
+    videos: tuple[str, ...] = ()
+
+
 class FiguresConfig(Config):
     """Optional figures."""
 
     motion: MotionFigure = MotionFigure()
+    attention: VideosFigure = VideosFigure()  # The figures in results/figures/attention/.
+    retrieval: VideosFigure = VideosFigure()  # The queries in results/figures/retrieval/.
 
 
 class CurveDefinition(Config):

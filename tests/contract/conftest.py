@@ -42,6 +42,7 @@ FILES = (
     f"{FIGURES}/training/evaluation/smoke/random/split1/seed0.png",
     f"{FIGURES}/classes/smoke/random.png",
     f"{FIGURES}/clusters/smoke/vcop/{SOURCE}/k2.png",
+    f"{FIGURES}/learned_clusters/smoke/video_la_idt_fixed/{SOURCE}.png",
     f"{FIGURES}/attention/smoke/full/official-random.png",
     f"{FIGURES}/pretext/smoke/mosi/{SOURCE}.png",
     f"{FIGURES}/retrieval/smoke/vcop/split1/seed0.png",

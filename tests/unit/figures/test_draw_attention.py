@@ -4,14 +4,17 @@ import pytest
 import torch
 from torch import nn
 
+from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
+from pipelines.figures import draw_attention
 from pipelines.figures.draw_attention import grad_cam, joined, middle_clip, outcomes
-from pipelines.io.errors import ContractError
+from pipelines.io.errors import ConfigError, ContractError
 from pipelines.models.heads import Classifier
 from pipelines.models.stages import Backbone
 from pipelines.settings.clips import ClipConfig
 from pipelines.video.frame_store import FrameStore
+from tests.commands import run_command
+from tests.tiny_dataset import CLASSES, NUM_FRAMES, SIZE, TEST
 from tests.tiny_dataset import CLIPS as CLIP_SETTINGS
-from tests.tiny_dataset import NUM_FRAMES, SIZE, TEST
 
 
 def told(*lines):
@@ -27,8 +30,8 @@ def test_every_outcome_that_occurs_has_its_videos():
 
     # Evenly spread, at most two.
     assert found == {
-        "only a\ncorrect": ["v0", "v4"],
-        "only b\ncorrect": ["v5"],
+        "only a correct": ["v0", "v4"],
+        "only b correct": ["v5"],
         "both wrong": ["v6"],
     }
 
@@ -82,3 +85,21 @@ def test_the_picture_is_the_clips_middle_frame_in_its_window(tiny_dataset):
     assert clip.shape == (1, 3, CLIP_SETTINGS["num_frames"], SIDE, SIDE)
     stored = store.read(TEST[0], np.array([FIRST + CLIP_SETTINGS["num_frames"] // 2]))[0]
     np.testing.assert_array_equal(picture, stored[WINDOW])
+
+
+@pytest.mark.slow
+def test_chosen_videos_are_shown_in_their_order(tiny_dataset, tmp_path, untrained_model, drawn):
+    path = tmp_path / "predictions.parquet"
+    rows = [PredictionRow(*video, "left", [1.0, 0.0]) for video in zip(TEST, CLASSES, strict=True)]
+    write_predictions(path, rows, {})
+    arguments = (
+        drawn.arguments | tiny_dataset.stores("rgb") | {"clips": CONFIG, "names": ["a", "b"]}
+    )
+    arguments |= {"models": [untrained_model(2, CLASSES)] * 2, "predictions": [path] * 2}
+
+    run_command(draw_attention, **arguments, videos=TEST[::-1])
+
+    headings = [text for text in drawn.texts() if "both" in text]
+    assert headings == ["right2: both wrong", "left2: both correct"]
+    with pytest.raises(ConfigError, match="tiny/unreadable"):
+        run_command(draw_attention, **arguments, videos=[*TEST, "tiny/unreadable"])

@@ -1,4 +1,3 @@
-import numpy as np
 import pytest
 from PIL import Image
 
@@ -28,12 +27,3 @@ def test_runs_are_pooled(tmp_path, monkeypatch):
     assert drawn[0][0].tolist() == [[1, 1], [0, 0]]
     assert Image.open(tmp_path / "c.png").text["title"] == "ours, 2 runs"
     assert (tmp_path / "c.svg").stat().st_size
-
-
-def test_dollar_signs_in_names_are_letters(tmp_path):
-    names = [r"a$\foo$b", "pay $5 or $10"]
-    figure = draw_classes.draw_classes(np.eye(2, dtype=np.int64), names, "who")
-
-    figure.savefig(tmp_path / "classes.svg")
-
-    assert "<!-- pay $5 or $10 (1) -->" in (tmp_path / "classes.svg").read_text()

@@ -1,8 +1,10 @@
 import numpy as np
 import pandas as pd
+import pytest
 
 from pipelines.evaluation.prediction_store import Retrieved
-from pipelines.figures.draw_retrieval import retrieval_rows, select_queries
+from pipelines.figures.draw_retrieval import chosen_queries, retrieval_rows, select_queries
+from pipelines.io.errors import ConfigError
 
 
 def retrieved(*nearest):
@@ -29,7 +31,17 @@ def test_a_row_shows_the_query_and_its_neighbours():
     [row] = retrieval_rows(retrieved("run"), pictures, 2)
 
     assert [picture.max() for picture in row.pictures] == [0, 1, 2]
-    assert row.heading == "nearest\ncorrect"
-    assert row.captions == ["run", "correct: run\ndistance 0.125", "wrong: sit\ndistance 0.500"]
+    assert row.heading == "q0"
+    assert row.captions == ["run", "run\ncorrect, 0.125", "sit\nwrong, 0.500"]
     [shorter] = retrieval_rows(retrieved("sit"), pictures, 1)
-    assert (shorter.heading, len(shorter.pictures)) == ("nearest\nwrong", 2)
+    assert len(shorter.pictures) == len(shorter.captions) == 2
+
+
+def test_each_chosen_video_gives_its_middle_clip():
+    table = pd.concat([retrieved("run", "sit", "run").assign(clip=clip) for clip in range(3)])
+
+    queries = chosen_queries(table, ["q2", "q0"])
+
+    assert queries[["video_id", "clip"]].to_numpy().tolist() == [["q2", 1], ["q0", 1]]
+    with pytest.raises(ConfigError, match="q7"):
+        chosen_queries(table, ["q0", "q7"])

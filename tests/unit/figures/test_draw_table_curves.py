@@ -42,7 +42,7 @@ def test_curves_run_along_x_without_what_is_not_known():
     assert line.get_xydata().tolist() == [[2.0, 50.0], [8.0, 60.0]]
     ends = [segment[:, 1].tolist() for segment in spread.get_segments()]
     assert ends == [[48.5, 51.5], [60.0, 60.0]]
-    told = [text.get_text() for text in axes.get_legend().get_texts()]
+    told = [text.get_text() for text in axes.figure.legends[0].get_texts()]
     assert sorted(told) == ["ours", "ours, published", "without"]
     [printed] = [shown for shown in axes.lines if shown.get_label() == "ours, published"]
     assert printed.get_xydata().tolist() == [[2.0, 55.0]]

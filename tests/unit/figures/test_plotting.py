@@ -1,6 +1,6 @@
 from matplotlib.figure import Figure
 
-from pipelines.figures.plotting import FigureArguments, write_figure
+from pipelines.figures.plotting import FigureArguments, series_style, write_figure
 
 
 def write(folder):
@@ -15,3 +15,11 @@ def test_equal_figures_give_equal_bytes(tmp_path):
     first = [path.read_bytes() for path in write(tmp_path / "a")]
 
     assert first == [path.read_bytes() for path in write(tmp_path / "b")]
+
+
+def test_a_series_for_each_class_of_ucf101_has_its_own_style():
+    styles = [tuple(series_style(number).values()) for number in range(101)]
+
+    assert len(set(styles)) == 101
+    # Of few series, each can be told apart in greyscale.
+    assert len({marker for _, marker in styles[:15]}) == 15

@@ -1,0 +1,15 @@
+"""The videos that a setting in the section `figures` chooses."""
+
+from collections.abc import Container, Sequence
+
+from pipelines.io.errors import ConfigError, listed
+
+
+def check_tested(key: str, video_ids: Sequence[str], tested: Container[object]) -> None:
+    """Refuse test videos without a result. Planning has already refused all other ids."""
+    if skipped := [video_id for video_id in video_ids if video_id not in tested]:
+        raise ConfigError(
+            f"{key}: expected videos with a test result, found none for {listed(skipped)}. The "
+            "dataset's problems table, or skipped.parquet next to its frames, says why a video "
+            "was skipped; choose others"
+        )

@@ -9,6 +9,8 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from functools import cache
 from typing import TypeVar
 
+from pipelines.io.cpu_quota import cpu_quota
+
 Item = TypeVar("Item")
 Result = TypeVar("Result")
 
@@ -36,7 +38,7 @@ def num_processors() -> int:
     available = os.cpu_count() or 1
     if hasattr(os, "sched_getaffinity"):
         available = len(os.sched_getaffinity(0))
-    return min(available, int(os.environ.get(CORE_LIMIT, available)))
+    return min(available, cpu_quota(), int(os.environ.get(CORE_LIMIT, available)))
 
 
 def on_a_core(function: Callable[..., Result], *arguments: object) -> Result:

@@ -4,7 +4,10 @@ In a plain `DataLoader`, each worker holds whole batches, and puts each into new
 video, those are gigabytes per worker, and their page faults take half as long as decoding.
 """
 
+import functools
 import itertools
+import logging
+import math
 import os
 import sys
 from collections.abc import Iterable, Iterator, Sequence
@@ -19,11 +22,19 @@ from torch.utils.data import DataLoader, Dataset, default_collate, default_conve
 
 from pipelines.clips.clip_dataset import Item, SampleKey
 from pipelines.io.errors import MachineError
+from pipelines.io.system import allow_open_files, count_open_files
 from pipelines.settings.loading import NUM_BUFFERS, NUM_PREFETCHED, samples_per_part, usable_workers
+from pipelines.video.ragged_store import MAX_OPEN_SHARDS, NUM_SPARE_FILES
 
 # A loader fails if a part takes longer, since PyTorch would wait for ever for one that was lost.
 TIMEOUT_SECONDS = 3600
+# PyTorch checks its workers whenever its own timeout has passed.
+POLL_SECONDS = 1
 ALIGNMENT_BYTES = 64
+# The descriptors that a worker costs its parent: the ends of pipes, and its buffers.
+FILES_PER_WORKER = 4 + NUM_BUFFERS
+
+log = logging.getLogger(__name__)
 
 Keys = Sequence[SampleKey | int]
 
@@ -155,18 +166,52 @@ def _parts(dataset: Dataset[Item], batches: Iterator[Keys], num_workers: int) ->
         for keys in itertools.chain([first_batch], batches)
         for start in range(0, len(keys), part_size)
     )
-    return DataLoader(
+    loader = DataLoader(
         PartDataset(dataset),
         batch_size=None,
         sampler=requests,
-        num_workers=usable_workers(num_workers, sample_bytes),
+        num_workers=_within_file_limit(usable_workers(num_workers, sample_bytes)),
         prefetch_factor=NUM_PREFETCHED,
         # Python 3.14 would use a fork server, whose workers outlive a job that is killed.
         multiprocessing_context="fork" if sys.platform == "linux" else None,
         generator=Generator(),
         worker_init_fn=_limit_threads,
         collate_fn=Part._make,  # The default would turn its tuples into lists.
-        timeout=TIMEOUT_SECONDS,
+        timeout=POLL_SECONDS,
+    )
+    return iter(functools.partial(_next_part, iter(loader)), None)
+
+
+def _next_part(parts: Iterator[Part]) -> Part | None:
+    """Wait for a part as long as all workers live, up to `TIMEOUT_SECONDS`; None at the end."""
+    # Polls are counted, since the clock goes on while a job is suspended.
+    for _ in range(math.ceil(TIMEOUT_SECONDS / POLL_SECONDS)):
+        try:
+            return next(parts, None)
+        except RuntimeError as error:
+            if not str(error).startswith("DataLoader timed out"):
+                raise
+    raise MachineError(
+        f"the data loader timed out after {TIMEOUT_SECONDS / 60:.0f} min without data; check the "
+        "disk that holds results/, and run the same command again"
+    )
+
+
+def _within_file_limit(num_workers: int) -> int:
+    """Raise the soft limit on open files, and return the workers that the hard limit allows."""
+    num_reserved = count_open_files() + NUM_SPARE_FILES
+    limit = allow_open_files(num_reserved + num_workers * FILES_PER_WORKER + MAX_OPEN_SHARDS)
+    num_allowed = max(1, (limit - num_reserved) // FILES_PER_WORKER)
+    if num_allowed < num_workers:
+        _warn_of_file_limit(limit, num_allowed, num_workers)
+    return min(num_workers, num_allowed)
+
+
+@functools.cache  # Each validation would repeat it.
+def _warn_of_file_limit(limit: int, num_allowed: int, num_workers: int) -> None:
+    log.warning(
+        f"the limit of {limit} open files (ulimit -Hn) allows only {num_allowed} of {num_workers} "
+        "data loader workers"
     )
 
 

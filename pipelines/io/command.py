@@ -16,6 +16,7 @@ import msgspec
 from pipelines.io import code_loading
 from pipelines.io.atomic import explained_full_disk
 from pipelines.io.code_files import Code
+from pipelines.io.dead_workers import explained_dead_worker, stop_workers
 from pipelines.io.errors import WORKFLOW_VARIABLE, ConfigError, ContractError, PipelineError, listed
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.memory_budget import explained_full_gpu
@@ -190,11 +191,15 @@ def run(
         datefmt="%H:%M:%S",
     )
     try:
-        with explained_full_disk(), explained_full_gpu():
+        with explained_full_disk(), explained_full_gpu(), explained_dead_worker():
             if isinstance(takes, argparse.ArgumentParser):
                 main(takes.parse_args())
             else:
                 main(read_arguments(takes, sys.argv[1:]))
+    except KeyboardInterrupt:
+        if workflow_id and stop_workers():
+            os._exit(130)  # A thread may still wait for the rest of a worker's message.
+        raise
     except PipelineError as error:
         if sys.orig_argv[1:3] == ["-m", "pdb"]:
             raise  # Start post-mortem debugging.

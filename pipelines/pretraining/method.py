@@ -27,6 +27,7 @@ from pipelines.models.device import device
 from pipelines.models.heads import Classifier, build_classifier, take_backbone
 from pipelines.models.weights import load_classifier
 from pipelines.settings.clips import ClipConfig
+from pipelines.settings.loading import VALIDATION_CLIPS
 from pipelines.settings.pretraining import PretrainingRecipe
 from pipelines.training import clip_sources
 from pipelines.training.distributed import gather_rows, local_slice
@@ -75,11 +76,11 @@ def knn_monitor(args: "PretrainArguments") -> Mapping[str, Measure]:
 
     def features(task: Task, video_ids: Sequence[str]) -> tuple[Tensor, Tensor]:
         local_ids = video_ids[local_slice(len(video_ids))]
-        clips, num_clips = args.recipe.clips, clip_sources.VALIDATION_CLIPS
+        clips, num_clips = args.recipe.clips, VALIDATION_CLIPS
         views = ViewDataset(local_ids, source.frames, None, clips, num_clips, raw=True)
         rows = [
             task.model.features(item["rgb"].to(device())).float().mean(dim=0)
-            for item in clip_sources.loaded_items(views, clips)
+            for item in clip_sources.loaded_items(views, clips, is_validation=True)
         ]
         vectors = torch.stack(rows) if rows else torch.zeros(0, task.model.backbone.num_features)
         labels = torch.tensor([videos.label[video_id] for video_id in local_ids], dtype=torch.int64)
@@ -190,7 +191,7 @@ class Context:
 def clip_training(
     context: Context,
     task: Task,
-    num_held_clips: int = clip_sources.VALIDATION_CLIPS,
+    num_held_clips: int = VALIDATION_CLIPS,
     entries: Callable[[Item], Item] | None = None,
 ) -> Training:
     """Set up training on random clips, and validation on a fixed sample of such clips.

@@ -32,14 +32,13 @@ from pipelines.models.device import device, uncompiled
 from pipelines.models.memory import forward_in_parts
 from pipelines.settings.clips import ClipConfig, ColourConfig
 from pipelines.settings.config_file import ComputeConfig
+from pipelines.settings.loading import MAX_VALIDATION_WORKERS, VALIDATION_CLIPS
 from pipelines.settings.training import RecipeConfig
 from pipelines.training.distributed import gather_rows, local_slice
 from pipelines.training.engine import Batches, in_groups, mean_score, on_device
 from pipelines.training.tasks import Batch, Task
 from pipelines.video.frame_store import FrameStore, read_frame_index
 
-# Clips per validation video.
-VALIDATION_CLIPS = 4
 # Batch size for computing the features of each video's centre clip.
 CENTRE_CLIPS = 32
 
@@ -171,10 +170,14 @@ def sampled_batches(
 
 
 def loaded_items(
-    dataset: Dataset[Item], clips: ClipConfig | None, keys: Sequence[SampleKey] | None = None
+    dataset: Dataset[Item],
+    clips: ClipConfig | None,
+    keys: Sequence[SampleKey] | None = None,
+    is_validation: bool = False,
 ) -> Iterable[Item]:
     """Load unbatched items in order. Raw clips are normalised by `clips`, if that is given."""
-    loader = load_items(dataset, num_workers(), keys, pin_memory=device().type == "cuda")
+    count = min(num_workers(), MAX_VALIDATION_WORKERS) if is_validation else num_workers()
+    loader = load_items(dataset, count, keys, pin_memory=device().type == "cuda")
     return _normalised(loader, clips) if clips else loader
 
 
@@ -204,7 +207,7 @@ def validation_score(
     )
 
     def score(task: Task) -> float:
-        return mean_score(task, loaded_items(dataset, clips), device())
+        return mean_score(task, loaded_items(dataset, clips, is_validation=True), device())
 
     return score
 
@@ -223,7 +226,7 @@ def sampled_score(
     def score(task: Task) -> float:
         local_indices = range(num_videos)[local_slice(num_videos)]
         keys = [SampleKey(index, int(seeds[index])) for index in local_indices]
-        return mean_score(task, loaded_items(dataset, clips, keys), device())
+        return mean_score(task, loaded_items(dataset, clips, keys, is_validation=True), device())
 
     return score
 

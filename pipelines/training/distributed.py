@@ -25,6 +25,7 @@ from torch import Tensor, distributed, nn
 from torch.distributed.elastic.multiprocessing.errors import ErrorHandler
 from torch.nn.parallel import DistributedDataParallel
 
+from pipelines.io.dead_workers import is_dead_worker
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.models.device import device
 from pipelines.models.inspection import unfrozen
@@ -50,7 +51,7 @@ class FirstError(ErrorHandler):
         The delay lets torchrun terminate this process first. Otherwise two reports would race, and
         torchrun crashes if it reads a partial one.
         """
-        if is_distributed() and not isinstance(error, PipelineError):
+        if is_distributed() and not (isinstance(error, PipelineError) or is_dead_worker(error)):
             time.sleep(PATIENCE_SECONDS)
         super().record_exception(error)
 

@@ -5,12 +5,13 @@ import itertools
 import logging
 import math
 import shutil
+import sys
 import time
 import zipfile
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import ExitStack, nullcontext, suppress
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import MappingProxyType
@@ -23,6 +24,7 @@ from torch.optim import Optimizer
 from torch.utils.data import default_collate
 
 from pipelines.io.atomic import digest_of, write_bytes
+from pipelines.io.dead_workers import is_dead_worker
 from pipelines.io.errors import PipelineError, raise_machine_error
 from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED, Progress
 from pipelines.models.device import arithmetic, is_compilation_enabled, uncompiled
@@ -290,12 +292,10 @@ def train(
     num_steps, count = schedule.length, recipe.grad_accum_steps
     network, saved = data_parallel(task), time.monotonic()
     groups = in_groups(batches(run.step * count, num_steps * count), count)
-    group, threads = next(groups, None), torch.get_num_threads()
+    group = next(groups, None)
     diagnostics = Diagnostics(device)
     with (
-        ThreadPoolExecutor(
-            1, initializer=_share_settings, initargs=(threads, device)
-        ) as prefetcher,
+        _prefetching_thread(device) as prefetcher,
         Progress(label, num_steps, "steps", done=run.step, is_shown=rank() == 0) as progress,
     ):
         while group:
@@ -370,6 +370,18 @@ def recompute_statistics(
             task(batch)
     if run.best_state:
         run.best_state = task.model.state_dict()
+
+
+@contextmanager
+def _prefetching_thread(device: torch.device) -> Iterator[ThreadPoolExecutor]:
+    """Provide a thread. It is not joined after Ctrl-C or a worker's death: no batch may come."""
+    settings = torch.get_num_threads(), device
+    thread = ThreadPoolExecutor(1, initializer=_share_settings, initargs=settings)
+    try:
+        yield thread
+    finally:
+        error = sys.exception()
+        thread.shutdown(wait=not (isinstance(error, KeyboardInterrupt) or is_dead_worker(error)))
 
 
 def _share_settings(num_threads: int, device: torch.device) -> None:

@@ -1,8 +1,12 @@
+import os
+import time
+
 import pytest
 import torch
 from torch.utils.data import default_collate, get_worker_info
 
 from pipelines.clips import loader
+from pipelines.io.dead_workers import explained_dead_worker
 from pipelines.io.errors import MachineError
 
 pytestmark = pytest.mark.filterwarnings("ignore:This DataLoader will create")
@@ -67,3 +71,42 @@ def test_a_part_without_shared_memory_is_an_error(monkeypatch):
 
     with pytest.raises(MachineError, match="/dev/shm"):
         next(loader.load_batches(TooLarge(), [[0]], num_workers=1))
+
+
+class Hindered:
+    """A dataset whose worker calls a function before its second item."""
+
+    def __init__(self, hinder):
+        self._hinder = hinder
+
+    def __getitem__(self, index):
+        if index == 1:
+            self._hinder()
+        return item(index)
+
+
+def test_a_slow_disk_is_waited_for_up_to_the_timeout(monkeypatch):
+    monkeypatch.setattr(loader, "POLL_SECONDS", 0.01)
+    dataset = Hindered(lambda: time.sleep(0.3))
+
+    assert_same([*loader.load_items(dataset, 2, range(9))], [*map(item, range(9))])
+    monkeypatch.setattr(loader, "TIMEOUT_SECONDS", 0.05)
+    with pytest.raises(MachineError, match="timed out"):
+        [*loader.load_items(dataset, 2, range(9))]
+
+
+@pytest.mark.parametrize("exit_code", [0, 1])  # PyTorch's signal handler ignores 0.
+def test_a_dead_worker_is_noticed_and_explained(monkeypatch, exit_code):
+    monkeypatch.setattr(loader, "POLL_SECONDS", 0.01)
+    monkeypatch.setattr("pipelines.io.dead_workers.stop_workers", lambda: True)
+
+    with pytest.raises(MachineError, match="memory"), explained_dead_worker():
+        [*loader.load_items(Hindered(lambda: os._exit(exit_code)), 1, range(9))]
+
+
+@pytest.mark.parametrize(("hard_limit", "expected"), [(65_536, 200), (1024, 116), (64, 1)])
+def test_workers_fit_the_limit_on_open_files(monkeypatch, hard_limit, expected):
+    monkeypatch.setattr(loader, "count_open_files", lambda: 20)
+    monkeypatch.setattr(loader, "allow_open_files", lambda wanted: min(wanted, hard_limit))
+
+    assert loader._within_file_limit(200) == expected

@@ -43,6 +43,7 @@ from pipelines.plan import (
     downloads,
     links,
     monitor,
+    person_boxes,
     pretraining,
     runs,
     student,

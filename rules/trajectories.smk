@@ -7,7 +7,7 @@ rule detect_people:
     """Detect people, to exclude them from camera motion estimation."""
     input:
         videos=PROBED,
-        weights_or_boxes=files("{people_file}"),
+        weights_or_boxes=computed(person_boxes.people_file),
     output:
         out="results/trajectories/boxes/{stage}/{dataset}/shard-{shard}.parquet",
         skipped="results/trajectories/boxes/{stage}/{dataset}/skipped/shard-{shard}.parquet",

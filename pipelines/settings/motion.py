@@ -114,12 +114,17 @@ class MotionConfig(Config):
     edges: EdgeParameters = EdgeParameters()
 
 
+# OpenCV's HOG detector needs people about 100 px tall, so smaller frames are scaled to this height.
+HOG_HEIGHT_PX = 360
+
+
 class PeopleParameters(Config):
     """Person detection, to exclude people from camera motion estimation.
 
     Video LA + IDT used Mask R-CNN. To supply your own boxes, set `{detector: file, path:
     boxes.parquet}`: a Parquet or CSV table with the columns video_id, frame (from 0), x1, y1, x2,
-    y2 (px of the video as displayed) and score.
+    y2 (px of the video as displayed) and score. An id is that of the dataset's manifest, such as
+    `mine/a` for the file `a.mp4` of the dataset `mine`. A table that matches no video is refused.
     """
 
     # `hog` is OpenCV's detector and needs no weights. `onnx` is YOLOX.

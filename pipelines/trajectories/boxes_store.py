@@ -12,13 +12,13 @@ from typing import Any, NamedTuple, cast
 import cv2
 import numpy as np
 import pandas as pd
-import pyarrow as pa
 
 from pipelines.io.arrays import FloatArray
-from pipelines.io.atomic import digest_of
-from pipelines.io.errors import ConfigError, ContractError, raise_machine_error
+from pipelines.io.atomic import file_digest
+from pipelines.io.errors import ConfigError, ContractError
+from pipelines.io.large_tables import read_in_chunks
 from pipelines.io.parquet import Float32, Int64, read_table, schema_of, write_table
-from pipelines.settings.motion import PeopleParameters
+from pipelines.settings.motion import HOG_HEIGHT_PX, PeopleParameters
 from pipelines.video.picture import FrameArray
 
 
@@ -80,30 +80,16 @@ class BoxesTable:
 
 
 def read_external_boxes(path: Path, video_ids: Iterable[str], min_score: float) -> list[FrameBoxes]:
-    """Read an external detector's boxes for the given videos.
+    """Read an external detector's boxes for the given videos, without holding those of others.
 
     The file is CSV or Parquet, depending on its suffix, with the columns of `BOXES_SCHEMA`.
     """
-    try:
-        if path.suffix == ".csv":
-            table = pd.read_csv(path, dtype={"video_id": str})
-        else:
-            table = pd.read_parquet(path)
-        table = table[BOXES_SCHEMA.names]
-    except (OSError, ValueError, KeyError, pa.ArrowException) as error:
-        raise_machine_error(error, path)
-        raise ContractError(
-            f"{path}: expected a Parquet or CSV table with the columns "
-            f"{', '.join(BOXES_SCHEMA.names)} ({error})"
-        ) from error
-    ids = list(video_ids)
-    dataset = ids[0][: ids[0].find("/") + 1] if ids else ""
-    if len(table) and not table["video_id"].str.startswith(dataset).any():
-        raise ContractError(
-            f"{path}, column video_id: expected ids such as {ids[0]}, found "
-            f"{table['video_id'].iloc[0]}"
-        )
-    return [*_by_frame(table[(table["score"] >= min_score) & table["video_id"].isin(ids)])]
+    ids, tables = list(video_ids), []
+    for chunk in read_in_chunks(path, dict.fromkeys(BOXES_SCHEMA.names, float) | {"video_id": str}):
+        rows = chunk[(chunk["score"] >= min_score) & chunk["video_id"].isin(ids)]
+        if len(rows):
+            tables.append(rows)
+    return [*_by_frame(pd.concat(tables))] if tables else []
 
 
 def _by_frame(table: pd.DataFrame) -> Iterator[FrameBoxes]:
@@ -124,8 +110,6 @@ def _by_frame(table: pd.DataFrame) -> Iterator[FrameBoxes]:
 
 Detector = Callable[[FrameArray], FloatArray]
 
-# OpenCV's HOG detector needs people about 100 px tall, so smaller frames are scaled to this height.
-HOG_HEIGHT_PX = 360
 # Relative padding of the frame: the 128 px HOG window extends 16 px above and below a person.
 HOG_MARGIN = 0.15
 HOG_STRIDE_PX = 8
@@ -157,7 +141,7 @@ def origin(parameters: PeopleParameters) -> dict[str, str]:
     name, checksum, licence = "", "", parameters.licence
     if parameters.path is not None:
         path = _existing(parameters)
-        name, checksum = path.name, digest_of(path.read_bytes())
+        name, checksum = path.name, file_digest(path)
     elif parameters.detector == "hog":
         name, licence = f"OpenCV {cv2.__version__}, built in", "Apache-2.0"
     return {

@@ -1,8 +1,13 @@
+from collections import defaultdict
+
 import numpy as np
+import pandas as pd
 import pytest
 
+from pipelines.io.errors import ContractError
 from pipelines.settings.motion import PeopleParameters
 from pipelines.trajectories.boxes_store import (
+    CORNERS,
     BoxesTable,
     FrameBoxes,
     build_detector,
@@ -119,3 +124,32 @@ def test_people_of_real_videos_are_found_by_hog(shared_data):
         for person in people:
             assert max(overlap(person, box) for box in found) > 0.4
     assert detect(np.zeros((24, 32, 3), np.uint8)).shape == (0, 5)
+
+
+@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("ending", ["csv", "parquet"])
+def test_foreign_boxes_do_not_depend_on_the_chunks(monkeypatch, tmp_path, ending, seed):
+    monkeypatch.setattr("pipelines.io.large_tables.CHUNK_ROWS", 7)
+    rng, path = np.random.default_rng(seed), tmp_path / f"boxes.{ending}"
+    table = pd.DataFrame(rng.integers(0, 8, (60, 5)) / 8, columns=[*CORNERS, "score"])
+    table["frame"] = rng.integers(0, 4, 60)
+    table["video_id"] = pd.Categorical(rng.choice(["x/a", "x/b", "x/c"], 60))
+    table.to_csv(path) if ending == "csv" else table.set_index("video_id").to_parquet(path)
+    expected = defaultdict(list)
+    for *box, frame, video_id in table.itertuples(index=False):
+        if video_id != "x/b" and box[4] >= 0.5:
+            expected[video_id, frame].append(box)
+
+    found = read_external_boxes(path, ["x/a", "x/c"], 0.5)
+
+    assert [((f.video_id, f.frame), f.boxes.tolist()) for f in found] == sorted(expected.items())
+    assert read_external_boxes(path, ["x/empty"], 0.5) == []
+
+
+@pytest.mark.parametrize("ending", ["csv", "parquet"])
+def test_foreign_boxes_need_all_columns(tmp_path, ending):
+    table, path = pd.DataFrame({"video_id": ["a"], "frame": [0]}), tmp_path / f"boxes.{ending}"
+    table.to_csv(path) if ending == "csv" else table.to_parquet(path)
+
+    with pytest.raises(ContractError, match="x1"):
+        read_external_boxes(path, ["a"], 0.5)

@@ -137,11 +137,11 @@ class Total(NamedTuple):
         )
 
     def times(self) -> str:
-        cores = _duration(self.cpu_hours + self.loading_hours, "core")
+        cores = device_time(self.cpu_hours + self.loading_hours, "core")
         missing = f", not counting {', '.join(self.unmeasured)}" if self.unmeasured else ""
         return (
-            f"{_duration(self.gpu_hours, 'GPU')} and {cores} (including "
-            f"{_duration(self.loading_hours, 'core')} of loading clips){missing}"
+            f"{device_time(self.gpu_hours, 'GPU')} and {cores} (including "
+            f"{device_time(self.loading_hours, 'core')} of loading clips){missing}"
         )
 
     def __str__(self) -> str:
@@ -235,7 +235,7 @@ def disk_size(gigabytes: float) -> str:
     return f"{_figure(gigabytes / 1000)} TB" if gigabytes >= 1000 else f"{_figure(gigabytes)} GB"
 
 
-def _duration(hours: float, device: str) -> str:
+def device_time(hours: float, device: str) -> str:
     """Format as "3.5 GPU-hours" or "120 core-days"."""
     amount, unit = (hours / 24, "days") if hours >= 48 else (hours, "hours")
     return f"{_figure(amount)} {device}-{unit}"

@@ -28,6 +28,7 @@ from pipelines.costs.job_time import JobTime, describe_data_wait
 from pipelines.costs.planned_work import WORK, job_groups
 from pipelines.costs.schedule import Demand, Resources, makespan
 from pipelines.costs.smaller_storage import smaller_storage
+from pipelines.costs.smaller_videos import describe_large_videos
 from pipelines.costs.work import (
     OTHER_VIDEO,
     TYPICAL_VIDEOS,
@@ -36,6 +37,7 @@ from pipelines.costs.work import (
     Training,
     TypicalVideo,
 )
+from pipelines.data.manifest import Video
 from pipelines.features.step_settings import STEP_SECONDS
 from pipelines.io.device_speeds import objective_of
 from pipelines.io.errors import PipelineError, listed
@@ -51,6 +53,8 @@ LONG_SECONDS = 7 * 86_400
 SMALL_PRESET, FEW_CLASSES = "laptop", 9
 # The headers of this many videos of a dataset are read.
 NUM_SAMPLED = 16
+# And this many of a large one with several resolutions, whose few largest videos cost the most.
+NUM_SAMPLED_IF_MIXED, LARGE_DATASET = 128, 2000
 # A job without a cost model is assumed to be instant if it requests at most this many minutes.
 QUICK_MINUTES = 60
 # Rules whose time is negligible compared with their upstream jobs.
@@ -81,7 +85,7 @@ class Forecast(NamedTuple):
     total: Total  # Compute hours and disk space if a GPU were used.
     free_gb: float
     gpu: str = REFERENCE_GPU  # The GPU that `total` is for.
-    remarks: Sequence[str] = ()  # On memory, measured speeds and the wait for data.
+    remarks: Sequence[str] = ()  # On memory, measured speeds, the wait for data and large videos.
 
     def __str__(self) -> str:
         return "\n".join([self._time_and_disk(), *self.remarks])
@@ -112,7 +116,7 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
     samples = {name: sample_videos(plan, name) for name in datasets_of(summaries)}
     throughputs = local_throughputs()
     table = estimate_from_samples(summaries, samples, throughputs.values)
-    seconds = {job: _seconds_by_video(plan, job) for job in jobs}
+    seconds = {job: seconds_by_video(plan, job) * slowness() for job in jobs}
     unmeasured = {job.name for job, demand in jobs.items() if demand.minutes > QUICK_MINUTES}
     unmeasured -= {*WORK, *SECONDS_BY_VIDEO, *SMALL_RULES, "train_student", "train_network"}
     times: dict[tuple[Job, bool, bool], JobTime] = {}
@@ -152,7 +156,11 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
         total._replace(disk_gb=total.disk_gb + generated_gb),
         shutil.disk_usage(results if results.exists() else ".").free / 1e9,
         throughputs.gpu,
-        [*_remarks(plan, jobs, throughputs), *describe_data_wait(times.values(), compute)],
+        [
+            *_remarks(plan, jobs, throughputs),
+            *describe_data_wait(times.values(), compute, num_cores // max(1, num_gpus)),
+            *describe_large_videos(summaries, samples, total),
+        ],
     )
 
 
@@ -195,16 +203,23 @@ def _generated_gb(plan: Plan, job: Job) -> float:
 @functools.cache
 def sample_videos(plan: Plan, dataset: str) -> list[TypicalVideo]:
     """Return lengths and sizes from the headers of some videos; a typical one if none opens."""
+    entry, videos = plan.settings.datasets[dataset], plan.datasets.videos(dataset).videos
+    if synthetic := entry.get("demo_videos"):
+        return [TypicalVideo(*(synthetic[name] for name in TypicalVideo._fields))]
+    sample = _read_headers(entry["root"], videos, NUM_SAMPLED)
+    if len(videos) >= LARGE_DATASET and len({(video.height, video.width) for video in sample}) > 1:
+        sample = _read_headers(entry["root"], videos, NUM_SAMPLED_IF_MIXED)
+    return sample or [TYPICAL_VIDEOS.get(entry["adapter"], OTHER_VIDEO)]
+
+
+def _read_headers(root: str, videos: Sequence[Video], count: int) -> list[TypicalVideo]:
     from pipelines.tracks.recording_times import recording_times
     from pipelines.video.container import VideoContainer
     from pipelines.video.tracker_names import is_track_file
 
-    entry, videos = plan.settings.datasets[dataset], plan.datasets.videos(dataset).videos
-    if synthetic := entry.get("demo_videos"):
-        return [TypicalVideo(*(synthetic[name] for name in TypicalVideo._fields))]
     sample = []
-    for video in videos[:: -(-len(videos) // NUM_SAMPLED)]:
-        path = Path(entry["root"], video.path)
+    for video in videos[:: -(-len(videos) // count)]:
+        path = Path(root, video.path)
         if is_track_file(path):
             with suppress(PipelineError):
                 times = recording_times(path)
@@ -213,24 +228,25 @@ def sample_videos(plan: Plan, dataset: str) -> list[TypicalVideo]:
         with suppress(PipelineError, OSError), closing(VideoContainer(path)) as file:
             if file.num_declared:
                 sample.append(TypicalVideo(file.num_declared, file.fps, file.height, file.width))
-    return sample or [TYPICAL_VIDEOS.get(entry["adapter"], OTHER_VIDEO)]
+    return sample
 
 
-def _seconds_by_video(plan: Plan, job: Job) -> float:
+def seconds_by_video(plan: Plan, job: Job) -> float:
+    """Return the time on the reference CPU of a job of the labs' methods; 0 for other jobs."""
     if job.name == "train_student":
         recipe = job.stage.settings["recipe"]
         num_samples = recipe["schedule"]["length"] * recipe["batch_size"]
         datasets = job.stage.made_from["clip_dataset"]
         num_clips = sum(plan.datasets.num_described(name, STUDENT_SUBSETS) for name in datasets)
         num_samples = max(num_samples, recipe["min_epochs"] * num_clips)
-        return num_samples * STUDENT_SECONDS_PER_SAMPLE * slowness()
+        return num_samples * STUDENT_SECONDS_PER_SAMPLE
     if job.name == "train_network":
         recipe = converted(job.stage.settings["recipe"], VideoNetworkRecipe, "video_network")
         step_seconds = job.stage.settings["steps"].get("step_seconds", STEP_SECONDS)
         sources = {source_of(plan, Path(part).parent.name) for part in job.stage.made_from["maps"]}
         num_steps = sum(source.seconds for source in sources) / step_seconds
         num_sequences = recipe.num_updates(num_steps) * recipe.videos_per_step
-        return num_sequences * NETWORK_SECONDS_PER_SEQUENCE * slowness()
+        return num_sequences * NETWORK_SECONDS_PER_SEQUENCE
     if job.name not in SECONDS_BY_VIDEO:
         return 0.0
     per_video, per_second = SECONDS_BY_VIDEO[job.name]
@@ -239,9 +255,9 @@ def _seconds_by_video(plan: Plan, job: Job) -> float:
         if source.steps.is_for_network:
             per_video, per_second = NETWORK_INPUT_SECONDS
         if not source.steps.uses_video:
-            return per_video * slowness()
+            return per_video
         seconds = source.seconds_of(job.wildcards.get("shard", "0000-of-0001"))
-        return (per_video + per_second * seconds) * slowness()
+        return per_video + per_second * seconds
     dataset = job.wildcards.get("dataset") or job.stage.settings["dataset"]
     num_videos = len(job.stage.settings.get("ids", plan.datasets.videos(dataset).videos))
     if job.name == "extract_student_inputs":
@@ -250,7 +266,7 @@ def _seconds_by_video(plan: Plan, job: Job) -> float:
     if job.name in ("learn_events", "learn_fast_detector"):
         num_videos = sum(one.has_annotations for one in plan.datasets.recordings(dataset))
     length = mean(video.duration_seconds for video in sample_videos(plan, dataset))
-    return num_videos * (per_video + per_second * length) * slowness()
+    return num_videos * (per_video + per_second * length)
 
 
 def advice(plan: Plan, jobs: Collection[Job], estimate: Forecast) -> str:

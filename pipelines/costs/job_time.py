@@ -34,8 +34,13 @@ class JobTime(NamedTuple):
         return float(work / computing + loading / processes)
 
 
-def describe_data_wait(times: Iterable[JobTime], compute: Section) -> Iterator[str]:
-    """Yield one line if the GPU waits for data longer than it computes."""
+def describe_data_wait(
+    times: Iterable[JobTime], compute: Section, cores_per_gpu: int = 0
+) -> Iterator[str]:
+    """Yield one line if the GPU waits for data longer than it computes.
+
+    It names `compute.num_workers` only if the machine's `cores_per_gpu` suffice for them.
+    """
     jobs = [time for time in times if time.is_on_gpu and time.compute_hours]
     elapsed = sum(job.elapsed_hours(compute) for job in jobs)
     busy = sum(job._replace(loading_hours=0).elapsed_hours(compute) for job in jobs)
@@ -45,7 +50,8 @@ def describe_data_wait(times: Iterable[JobTime], compute: Section) -> Iterator[s
     while sum(max(job.compute_hours, job.loading_hours / num_workers) for job in jobs) > limit:
         num_workers += 1
     num_cores = (num_workers + compute["num_threads"]) * compute["jobs_per_gpu"]
+    setting = f" (compute.num_workers={num_workers}, if the memory has 1 GB for each)"
     yield (
         f"The GPU will wait for data {100 * (1 - busy / elapsed):.0f} % of the time; {num_cores} "
-        f"cores per GPU would keep it busy (compute.num_workers={num_workers})."
+        f"cores per GPU would keep it busy{setting if num_cores <= cores_per_gpu else ''}."
     )

@@ -16,6 +16,7 @@ from pipelines.settings.values import shorter_side
 
 SHARED_MEMORY = Path("/dev/shm")
 WORKER_MB = 1000  # PyTorch, the open shards of Kinetics, and a share of the cached frames.
+VALIDATION_WORKER_MB = 500  # It opens the shards of one store, where training may read two.
 BYTES_PER_PX = {"frames": 3, "flow": 4, "edges": 4}  # By the input, as the loader passes it.
 
 
@@ -25,6 +26,7 @@ class LoaderMemory(NamedTuple):
     sample_bytes: int = 0
     batch_size: int = 1
     batches_per_step: int = 1
+    validation_sample_bytes: int = 0  # 0 without a validation.
 
     def usable_workers(self, num_workers: int) -> int:
         return loading.usable_workers(num_workers, self.sample_bytes)
@@ -33,8 +35,16 @@ class LoaderMemory(NamedTuple):
     def _part_bytes(self) -> int:
         return self.sample_bytes * min(self.batch_size, loading.samples_per_part(self.sample_bytes))
 
+    def _validation_workers(self, num_workers: int) -> int:
+        if not self.validation_sample_bytes:
+            return 0
+        num_workers = min(num_workers, loading.MAX_VALIDATION_WORKERS)
+        return loading.usable_workers(num_workers, self.validation_sample_bytes)
+
     def shared_bytes(self, num_workers: int) -> int:
-        return self.usable_workers(num_workers) * loading.NUM_BUFFERS * self._part_bytes
+        training = self.usable_workers(num_workers) * self._part_bytes
+        validation = self._validation_workers(num_workers) * self.validation_sample_bytes
+        return loading.NUM_BUFFERS * (training + validation)
 
     def total_mb(self, num_workers: int) -> int:
         """Return the memory of the workers, their buffers, and this and the next step's batches."""
@@ -42,6 +52,8 @@ class LoaderMemory(NamedTuple):
             return 0
         # A worker holds a part's samples and their decoded frames.
         workers = self.usable_workers(num_workers) * (WORKER_MB * 10**6 + 2 * self._part_bytes)
+        validation_worker = VALIDATION_WORKER_MB * 10**6 + 2 * self.validation_sample_bytes
+        workers += self._validation_workers(num_workers) * validation_worker
         # PyTorch allocates pinned memory in powers of two.
         pinned = 1 << (self.batch_size * self.sample_bytes - 1).bit_length()
         batches = 2 * self.batches_per_step * pinned
@@ -69,8 +81,23 @@ def of_stage(plan: Plan, stage: str | None) -> LoaderMemory:
     else:
         num_clips = settings.get("features", {}).get("batch_size", 0)
         bytes_per_px = BYTES_PER_PX["flow" if settings.get("modality") == "flow" else "frames"]
-    sample_bytes = num_clips * clips["num_frames"] * side_px**2 * bytes_per_px
-    return LoaderMemory(sample_bytes, batch_size, recipe.get("grad_accum_steps", 1))
+    clip_bytes = clips["num_frames"] * side_px**2 * bytes_per_px
+    validation_bytes = loading.VALIDATION_CLIPS * clip_bytes if _is_validated(plan, stage) else 0
+    num_batches = recipe.get("grad_accum_steps", 1)
+    return LoaderMemory(num_clips * clip_bytes, batch_size, num_batches, validation_bytes)
+
+
+def _is_validated(plan: Plan, stage: str) -> bool:
+    """Return whether a stage may hold out videos from its training, or have the k-NN monitor."""
+    settings = plan.stages[stage].settings
+    if not (recipe := settings.get("recipe")):
+        return False
+    if (settings.get("validation") or recipe.get("validation", {})).get("fraction"):
+        return True
+    # The monitor is no part of the stage's settings.
+    presets = plan.stages.names[stage] if "objective" in recipe else ()
+    recipes = [one for preset in presets for one in plan.setting(preset, "pretraining").values()]
+    return any(one.get("neighbour_score") for one in recipes)
 
 
 def shared_memory_warning(plan: Plan, jobs: Mapping[Job, Demand]) -> str:

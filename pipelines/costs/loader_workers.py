@@ -11,6 +11,8 @@ from pipelines.plan.plan import Plan
 
 # Every job on a GPU asks for this many. They keep an H200 busy with MotionFit's clips.
 DEFAULT_WORKERS = 8
+# Sites limit the cores of a job or user, and a machine with one visible GPU may be shared.
+MAX_WORKERS = 32
 # A core may be a hyperthread, or slower than the measured one.
 HEADROOM = 1.5
 # On smaller clips, a GPU is far slower than its operations suggest.
@@ -28,7 +30,7 @@ def needed_workers(plan: Plan, stage: str | None) -> int:
     (hours,) = estimate_from_samples([jobs], {"any": [OTHER_VIDEO]}).to_dict("records")
     if not hours["gpu_hours"] > 0:  # It is NaN for a network of unknown speed.
         return DEFAULT_WORKERS
-    count = math.ceil(HEADROOM * hours["loading_hours"] / hours["gpu_hours"])
+    count = min(MAX_WORKERS, math.ceil(HEADROOM * hours["loading_hours"] / hours["gpu_hours"]))
     return max(DEFAULT_WORKERS, loader_memory.of_stage(plan, stage).usable_workers(count))
 
 

@@ -285,14 +285,17 @@ def _tracking(_: Plan, stage: Stage) -> Work | None:
         return None
     num_videos = stage.settings.get("sample", {}).get("num_videos")
     max_scales = stage.settings["tracks"]["max_scales"]
-    return Tracking(stage.settings["max_height_px"], num_videos, max_scales)
+    is_stored = stage.command == "track_trajectories"
+    return Tracking(stage.settings["max_height_px"], num_videos, max_scales, is_stored)
 
 
 def _people(_: Plan, stage: Stage) -> Work | None:
     people = stage.settings["people"]
     if people["detector"] in ("none", "file"):
         return None
-    return PeopleDetection(people["detector"], people["every_frames"])
+    return PeopleDetection(
+        people["detector"], people["every_frames"], stage.settings["max_height_px"]
+    )
 
 
 def _features(plan: Plan, stage: Stage, dataset: str = "") -> FeatureExtraction:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from pipelines.data.manifest import ProbedVideo
 from pipelines.data.splits import videos_in_share
 from pipelines.settings.clips import ClipConfig, FramesConfig
-from pipelines.settings.motion import FLOW_NETWORKS, TrajectoryParameters
+from pipelines.settings.motion import FLOW_NETWORKS, HOG_HEIGHT_PX, TrajectoryParameters
 from pipelines.settings.training import RecipeConfig
 from pipelines.settings.values import Config, Size, short_side_size, shorter_side
 
@@ -21,6 +21,8 @@ AVA_SECONDS = 897
 PAIR_COLUMNS = 200
 # Frames with at least this shorter side are hardly downscaled, and need fewer bytes per pixel.
 LARGE_FRAME_PX = 240
+# The HOG detector was measured on frames of 320 x 240 px, which it enlarges to this area.
+MEASURED_HOG_MP = 480 * 360 / 1e6
 
 
 class TypicalVideo(NamedTuple):
@@ -165,30 +167,49 @@ class Tracking(Task):
     max_height_px: int | None
     num_videos: int | None = None
     max_scales: int = TrajectoryParameters().max_scales
+    is_stored: bool = False
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         def megapixels(video: AnyVideo) -> float:
-            scale = min(1.0, (self.max_height_px or video.height) / video.height)
-            return video.num_frames * video.height * video.width * scale**2 / 1e6
+            return video.num_frames * _mp_at(
+                video, min(video.height, self.max_height_px or video.height)
+            )
 
         speeds = (("trajectories", ""),)
         share = min(1.0, (self.num_videos or len(videos)) / max(1, len(videos)))
         amount = share * _sum(videos, megapixels)
         # The speed was measured on a whole pyramid, whose levels halve in area.
         effort = 1 - 0.5**self.max_scales
-        return Volume(amount, "MP of frames", speeds, "vectors", None, 0, False, effort=effort)
+        volume = Volume(amount, "MP of frames", speeds, "vectors", None, 0, False, effort=effort)
+        if not self.is_stored:
+            return volume
+        size = ("trajectories", "")
+        return volume._replace(artifact="trajectories", size=size, num_stored=amount * effort)
 
 
 class PeopleDetection(Task):
-    """Person detection on every `every_frames`-th frame; the cost is independent of frame size."""
+    """Person detection on every `every_frames`-th frame.
+
+    HOG's cost grows with a frame's area. The networks resize each frame to their own input.
+    """
 
     detector: str
     every_frames: int
+    max_height_px: int | None = None
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
-        amount = _sum(videos, lambda video: math.ceil(video.num_frames / self.every_frames))
+        def num_frames(video: AnyVideo) -> int:
+            return math.ceil(video.num_frames / self.every_frames)
+
+        def hog_mp(video: AnyVideo) -> float:
+            height = min(video.height, self.max_height_px or video.height)
+            return num_frames(video) * _mp_at(video, max(height, HOG_HEIGHT_PX))
+
+        amount, effort = _sum(videos, num_frames), 1.0
+        if self.detector == "hog" and amount:
+            effort = _sum(videos, hog_mp) / amount / MEASURED_HOG_MP
         speeds = (("people", self.detector),)
-        return Volume(amount, "frames", speeds, "boxes", None, 0, False)
+        return Volume(amount, "frames", speeds, "boxes", None, 0, False, effort=effort)
 
 
 class Clustering(Task):
@@ -386,6 +407,11 @@ def _stored_mp(videos: Iterable[AnyVideo], frames: FramesConfig) -> float:
 def _frame_mp(video: AnyVideo, size: Size) -> float:
     sides = short_side_size(video.height, video.width, size) if isinstance(size, int) else size
     return math.prod(sides) / 1e6
+
+
+def _mp_at(video: AnyVideo, height_px: int) -> float:
+    """Return the megapixels of a frame that is scaled to a height."""
+    return height_px**2 * video.width / video.height / 1e6
 
 
 def _operations(

@@ -1,3 +1,4 @@
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -8,10 +9,12 @@ from pipelines.costs.job_time import JobTime, describe_data_wait
 from pipelines.costs.loader_workers import affordable_workers, needed_workers
 from pipelines.costs.planned_work import job_groups
 from pipelines.costs.schedule import Demand, Resources, makespan
+from pipelines.costs.work import TypicalVideo
 from pipelines.io import gpu_slots
 from pipelines.io.device_speeds import Speed, cpu_name, write_speed
 from pipelines.plan.evaluation import finetune
 from pipelines.plan.pretraining import pretrain
+from pipelines.plan.trajectories import detect_people, encode_fisher, track_trajectories
 from pipelines.plan.video import decode_frames
 
 
@@ -193,6 +196,91 @@ def test_workers_follow_the_recipe_and_fit_the_memory(make_plan):
     memory = loader_memory.of_stage(plan, modist)
 
     assert needed_workers(plan, tiny) == needed_workers(plan, like_motionfit) == 8
-    assert affordable_workers(plan, modist, 10**6) == needed_workers(plan, modist) > 16
+    assert affordable_workers(plan, modist, 10**6) == needed_workers(plan, modist) == 32
     assert affordable_workers(plan, modist, memory.total_mb(12)) == 12
     assert affordable_workers(plan, modist, 0) == 8
+
+
+@pytest.mark.parametrize(("cores_per_gpu", "is_named"), [(9, False), (30, True)])
+def test_more_workers_are_advised_only_with_the_cores_for_them(cores_per_gpu, is_named):
+    compute = {"num_processes": 1, "num_threads": 1, "num_workers": None, "jobs_per_gpu": 1}
+
+    (line,) = describe_data_wait([JobTime(9, True, 1, 32)], compute, cores_per_gpu)
+
+    assert ("compute.num_workers=29" in line) == is_named
+
+
+@pytest.mark.parametrize(
+    "change", ["validation.fraction=0.1", "neighbour_score={dataset: demo, split: split1}"]
+)
+def test_a_validation_adds_the_memory_of_up_to_eight_workers(make_plan, change):
+    def memory(*changes):
+        keys = [f"pretraining.vcop.{one}" for one in ("validation.fraction=0", *changes)]
+        plan = make_plan(set=keys)
+        return loader_memory.of_stage(plan, pretrain(plan, "paper", "vcop", "demo.split1", 0))
+
+    added = [memory(change).total_mb(count) - memory().total_mb(count) for count in (0, 4, 8, 32)]
+
+    assert added == pytest.approx([0, 2000, 4000, 4000], rel=0.05)
+
+
+@pytest.fixture
+def on_videos(make_plan, monkeypatch):
+    """Forecast a rule of trajectories on videos of 10 s."""
+    monkeypatch.setattr("pipelines.costs.forecast.slowness", lambda: 1.0)
+
+    def estimate(function, height, width, *names, changes=""):
+        videos = [TypicalVideo(300, 30.0, height, width)]
+        monkeypatch.setattr("pipelines.costs.forecast.sample_videos", lambda *_: videos)
+        plan = make_plan(set=changes)
+        job = job_at(plan, function.__name__, function(plan, "paper", *names), dataset="demo")
+        return forecast(plan, {job: Demand(Resources(1), 720, [])}, Resources(1))
+
+    return estimate
+
+
+def test_hog_costs_the_area_of_frames_above_its_own_height(on_videos):
+    tiny, small, large, scaled = (
+        on_videos(detect_people, *size, changes=changes).total.cpu_hours
+        for size, changes in [
+            ((90, 160), ""),
+            ((360, 640), ""),
+            ((720, 1280), ""),
+            ((720, 1280), "trajectories.max_height_px=256"),
+        ]
+    )
+
+    assert [tiny, large / 4, scaled] == pytest.approx([small] * 3, rel=0.01)
+
+
+def test_only_stored_trajectories_need_disk_space(on_videos):
+    small, large = (on_videos(track_trajectories, n * 256, n * 340).total for n in (1, 2))
+
+    assert large.disk_gb == pytest.approx(4 * small.disk_gb, rel=0.01)
+    assert small.disk_gb > 1
+    assert on_videos(encode_fisher, 256, 340, "demo.split1").total.disk_gb == 0
+
+
+@pytest.mark.parametrize(
+    ("height", "changes", "is_named"),
+    [(720, "", True), (256, "", False), (720, "trajectories.max_height_px=240", False)],
+)
+def test_large_videos_get_advice_on_their_trajectories(on_videos, height, changes, is_named):
+    estimate = on_videos(encode_fisher, height, 16 * height // 9, "demo.split1", changes=changes)
+
+    assert ("trajectories.max_height_px" in str(estimate)) == is_named
+
+
+def test_a_large_dataset_of_mixed_resolutions_gets_a_larger_sample(
+    make_plan, make_video, monkeypatch
+):
+    monkeypatch.setattr("pipelines.costs.forecast.NUM_SAMPLED", 2)
+    monkeypatch.setattr("pipelines.costs.forecast.LARGE_DATASET", 4)
+    for number, height in enumerate((32, 32, 64, 32)):
+        make_video(Path(f"mixed/{number}.avi"), 2, (height, 32), seed=number)
+        make_video(Path(f"equal/{number}.avi"), 2, (32, 32), seed=number)
+    plan = make_plan(
+        datasets={name: {"root": name, "labels": "none"} for name in ("mixed", "equal")}
+    )
+
+    assert [len(sample_videos(plan, name)) for name in ("mixed", "equal")] == [4, 2]

@@ -1,0 +1,39 @@
+"""The duration of one job on a cluster, whose nodes are not the machine that plans it."""
+
+import functools
+
+import numpy as np
+import pandas as pd
+
+from pipelines.costs.estimates import Measured, datasets_of, estimate_from_samples
+from pipelines.costs.forecast import sample_videos, seconds_by_video
+from pipelines.costs.hardware import local_throughputs
+from pipelines.costs.job_time import JobTime
+from pipelines.costs.planned_work import WORK, job_groups
+from pipelines.costs.work import Jobs
+from pipelines.plan.job import Job
+from pipelines.plan.plan import Plan
+
+
+def job_minutes(plan: Plan, job: Job, num_cores: int, has_gpu: bool) -> float:
+    """Return the time on the reference CPU and the GPU that was measured last; 0 if unknown."""
+    if job.name not in WORK:
+        return seconds_by_video(plan, job) / 60
+    ((group, _), *_) = job_groups(plan, [job])
+    # Only trainings have several processes.
+    compute = plan.settings.compute | {"num_processes": 1}
+    return 60 * _job_time(plan, group, num_cores, has_gpu).elapsed_hours(compute)
+
+
+@functools.cache  # All shards of a dataset have the same estimate.
+def _job_time(plan: Plan, group: Jobs, num_cores: int, has_gpu: bool) -> JobTime:
+    samples = {name: sample_videos(plan, name) for name in datasets_of([group])}
+    (line,) = estimate_from_samples([group], samples, _throughputs(plan)).to_dict("records")
+    is_on_gpu = has_gpu and pd.notna(line["gpu_hours"])
+    hours = line["gpu_hours" if is_on_gpu else "cpu_hours"], line["loading_hours"]
+    return JobTime(num_cores, is_on_gpu, *np.nan_to_num(hours).tolist())
+
+
+@functools.cache  # By plan, so that all jobs of a run get the same.
+def _throughputs(_: Plan) -> Measured:
+    return local_throughputs().values

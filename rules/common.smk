@@ -92,17 +92,20 @@ COMPUTE = plan.settings.compute
 NETWORK_MB, RETRIEVAL_MB = 8000, 16000
 
 
-def loader_threads(mem_mb, processes=1, vectors_mb=lambda wildcards: 0):
+def loader_threads(mem_mb, processes=1, vectors_mb=lambda wildcards: 0, is_training=True):
     """Return `threads`: compute.num_threads, and one for each loader worker. See `memory`."""
 
     def workers(wildcards, share_mb):
+        if session.cores.is_for_cluster and not is_training:
+            return loader_workers.DEFAULT_WORKERS  # A short job would wait longer for more cores.
         loader_mb = share_mb - mem_mb - vectors_mb(wildcards)
         return loader_workers.affordable_workers(plan, wildcards.get("stage"), loader_mb)
 
     return session.cores.threads(processes, workers=workers)
 
 
-NETWORK_THREADS = loader_threads(NETWORK_MB)
+NETWORK_THREADS = loader_threads(NETWORK_MB, is_training=False)
+RETRIEVAL_THREADS = loader_threads(RETRIEVAL_MB, is_training=False)
 TRAINING_THREADS = loader_threads(NETWORK_MB, COMPUTE["num_processes"])
 # For a job that computes on all its cores, such as K-means.
 CPU_THREADS = session.cores.threads(gpus=lambda wildcards: 0)
@@ -127,8 +130,12 @@ def memory(mem_mb, processes=1, vectors_mb=lambda wildcards: 0, has_loader=False
 
 
 def growing(mem_mb, runtime, gpus=0, **more):
-    """Return a job's resources; `gpus` is a number or a function of the wildcards."""
-    default_mb, resources = memory(mem_mb, **more), session.cluster.resources(runtime, gpus)
+    """Return a job's resources; `gpus` is a number or a function of the wildcards.
+
+    On a cluster, a job gets more than `runtime` if its forecast needs that.
+    """
+    default_mb = memory(mem_mb, **more)
+    resources = session.cluster.resources(runtime, gpus, session.needed_minutes)
     # That of compute.gpu_resources, which is None for a job without a GPU, such as TV-L1's.
     gpu_job_mb = resources.pop("mem_mb", lambda wildcards: None)
 

@@ -72,7 +72,7 @@ rule retrieve:
         "benchmarks/evaluation/retrieve/{stage}-{method}-{split}-seed{seed}.tsv"
     conda:
         ENVIRONMENT
-    threads: loader_threads(RETRIEVAL_MB)
+    threads: RETRIEVAL_THREADS
     resources:
         **growing(mem_mb=RETRIEVAL_MB, runtime=720, gpus=1, has_loader=True),
     params:

@@ -8,12 +8,16 @@ The resource `preprocessing` therefore limits those jobs to the cores that the G
 import logging
 import math
 import os
+import re
 import sys
 from collections.abc import Callable, Iterable, Mapping
+
+from snakemake.utils import available_cpu_count
 
 from pipelines.costs.hardware import count_gpus
 from pipelines.costs.loader_workers import DEFAULT_WORKERS
 from pipelines.costs.schedule import Demand, Resources
+from pipelines.io.cpu_quota import cpu_quota
 from pipelines.io.threads import num_processors
 from pipelines.plan.job import Job, Snakemake, Wildcards
 from pipelines.runner.jobs import requests_gpu
@@ -23,6 +27,7 @@ from pipelines.settings.sections import Section
 
 PREPROCESSING = "preprocessing"
 MEMORY_SHARE = 0.9  # Of a machine's or node's memory, for jobs.
+CORE_SHARE = 7 / 8  # Of a node that may reserve cores, if Slurm does not tell how many.
 JOB_CORES = "PIPELINE_JOB_CORES"  # Environment variable with a Slurm job's cores on each node.
 
 log = logging.getLogger(__name__)
@@ -35,6 +40,7 @@ class Cores:
         self._workflow, self._compute, self._cluster = workflow, compute, cluster
         self._is_module = not workflow.modifier.is_main_snakefile()
         self._is_local = self._is_reserving = self._has_limited_gpus = False
+        self.is_for_cluster = False  # Whether this process submits jobs, or is such a dry run.
         self.num_gpus = 0  # On this machine, unless the jobs go to a cluster.
         if workflow.remote_exec and "SLURM_CPUS_PER_TASK" in os.environ:
             # For a job on several nodes, the plugin starts Snakemake again without this variable.
@@ -42,7 +48,9 @@ class Cores:
 
     @property
     def num_cores(self) -> int:
-        return int(self._workflow.resource_settings.cores or num_processors())
+        """Return the value of --cores; in a local run, at most a container's CPU quota."""
+        num_cores = int(self._workflow.resource_settings.cores or num_processors())
+        return min(num_cores, cpu_quota()) if self._is_local else num_cores
 
     def start(self, executor: Snakemake) -> None:
         """Limit the resources of a local run, before its jobs are planned.
@@ -61,13 +69,21 @@ class Cores:
             # Without --cores, a dry run would show one thread for each job.
             workflow.register_resource("_cores", sys.maxsize)
         self._is_local = executor.common_settings.local_exec and not is_dry_cluster
+        self.is_for_cluster = not self._is_local
         self.num_gpus = count_gpus(self._compute) if self._is_local else 0
+        if self.num_cores < (workflow.resource_settings.cores or 0) and self._has_all_cores():
+            workflow.register_resource("_cores", self.num_cores)
         # An importing workflow's rules may use these names in another way.
         if self.num_gpus and not self._is_module:
             workflow.register_resource(PREPROCESSING, self.num_cores)
             if "gpu" not in workflow.global_resources:
                 workflow.register_resource("gpu", self._num_slots())
                 self._has_limited_gpus = True
+
+    def _has_all_cores(self) -> bool:
+        """Return whether --cores was `all`, for which Snakemake ignores a CPU quota."""
+        is_number = re.search(r" (--cores[ =]|-c ?)\d", " ".join(sys.argv))
+        return self._workflow.resource_settings.cores == available_cpu_count() and not is_number
 
     def use_cpu(self) -> None:
         """Let network jobs run side by side, since PyTorch can't use this machine's GPUs."""
@@ -154,7 +170,10 @@ class Cores:
             # Inside a job, `srun` is refused if it asks for more than the job has.
             available = int(os.environ.get(JOB_CORES, self.num_cores)) // num_processes
         else:
-            available = self._cluster.cores_per_process(rule, has_gpu)
+            available = self._cluster.cores_per_process(rule, has_gpu, num_processes)
+            if not self._cluster.knows_reserved_cores(rule, has_gpu):
+                default = num_threads + DEFAULT_WORKERS
+                available = max(CORE_SHARE * available, min(available, default))
         return int(max(num_threads, min(available, num_threads + wanted_workers)))
 
     def _num_slots(self) -> int:

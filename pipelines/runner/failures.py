@@ -13,6 +13,7 @@ from typing import Any
 from pipelines.io.errors import PipelineError
 from pipelines.runner import slurm
 from pipelines.runner.jobs import pdb_command
+from pipelines.runner.slurm import CountWorkers, assume_most_workers
 from pipelines.runner.terminal import job_name
 
 # Lines that `pipelines.io.command` logs.
@@ -40,13 +41,15 @@ class Attempts:
     # Modification time of the command's log before the current attempt, which may never start.
     log_time: int | None = None
     pdb_command: str = ""
+    num_workers: int = 0  # Of the loader of each process.
 
 
 class Failures(logging.Handler):
     """Log handler that collects the reason of each failed attempt."""
 
-    def __init__(self) -> None:
+    def __init__(self, count_workers: CountWorkers = assume_most_workers) -> None:
         super().__init__()
+        self._count_workers = count_workers
         self.started: dict[int, Attempts] = {}
         self._group_logs: dict[int, list[str]] = {}
 
@@ -59,6 +62,9 @@ class Failures(logging.Handler):
             job = Attempts(rule, job_name(rule, fields["wildcards"]))
             job = self.started.setdefault(fields["jobid"], job)
             job.log_time = _modified(logs[0]) if logs else None
+            job.num_workers = self._count_workers(
+                fields.get("threads", 1), fields.get("resources", {})
+            )
         elif event == "group_error":
             for about in fields["job_error_info"]:
                 self._group_logs[about["jobid"]] = fields["aux_logs"]
@@ -74,7 +80,7 @@ class Failures(logging.Handler):
         if fields["jobid"] in self._group_logs and len(logs) == 1:
             message = "Its group was not submitted; Snakemake shows why only without --groups."
         executor_lines = [line for log in lines[1:] for line in log]
-        parts = slurm.explain(job.rule, message, executor_lines)
+        parts = slurm.explain(job.rule, message, executor_lines, job.num_workers)
         is_explained = bool({*parts} - {"Slurm reports FAILED."})
         reason = "\n".join(filter(None, [reason_in(lines[0], is_explained), *parts]))
         job.reasons.append(reason if len(reason) <= MAX_REASON else f"{reason[:MAX_REASON]} ...")

@@ -6,16 +6,21 @@ import os
 import re
 import shutil
 import subprocess
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
+from types import MappingProxyType
 from typing import Any, NamedTuple
 
+from pipelines.costs.hardware import spare_cores
+from pipelines.costs.loader_workers import MAX_WORKERS
 from pipelines.io.atomic import atomic_path
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.plan.job import Snakemake, Wildcards
 from pipelines.plan.stage import scratch_file
 from pipelines.runner.jobs import COMMAND_FAILED, requests_gpu
+from pipelines.runner.slurm_advice import ADVICE as ADVICE
+from pipelines.runner.slurm_advice import advice as advice
 from pipelines.settings.sections import Section
 
 # The Slurm plugin reads its partition file from this variable, unless an option names one.
@@ -29,6 +34,13 @@ _NODES = re.compile(r"^(\S+)\|(\w+)\|(\S+)\|(\d+)\+?\|(\d+)\+?\|(.*)", re.MULTIL
 # The jobstep plugin (0.6.1) starts `srun` without SLURM_CONF, which some sites depend on.
 SRUN_WRAPPER = Path(".snakemake/bin/srun")
 _SRUN_SCRIPT = b'#!/bin/sh\nexport SLURM_CONF="$PIPELINE_SLURM_CONF"\nexec "$PIPELINE_SRUN" "$@"\n'
+
+# The type of `Cluster.count_workers`.
+CountWorkers = Callable[[int, Mapping[str, Any]], int]
+
+
+def assume_most_workers(num_threads: int, resources: Mapping[str, Any]) -> int:
+    return MAX_WORKERS
 
 
 def pass_on_slurm_conf() -> None:
@@ -63,18 +75,47 @@ class Partition(NamedTuple):
     cores_per_gpu: float
     memory_mb_per_gpu: float
     memory_mb_per_gpu_node: float
+    cores_per_gpu_node: float = math.inf
 
 
-def read_partitions(*options: str) -> dict[str, Partition]:
+class Reserved(NamedTuple):
+    """What a node keeps for its system: CoreSpecCount or CpuSpecList, and MemSpecLimit."""
+
+    num_cpus: int = 0
+    memory_mb: int = 0
+    threads_per_core: int = 1
+
+
+def read_reserved() -> dict[tuple[str, int], Reserved]:
+    """Return the reservations by partition and CPUs of a node, which `sinfo` does not subtract.
+
+    `scontrol` has shown CPUEfctv since Slurm 22.05. A site may hide its nodes from users.
+    """
+    reserved: dict[tuple[str, int], Reserved] = {}
+    for node in (ask("scontrol", "--all", "show", "nodes") or "").split("NodeName="):
+        numbers = {key: int(value) for key, value in re.findall(r"\b(\w+)=(\d+)(?!\S)", node)}
+        partitions = re.search(r"\bPartitions=(\S+)", node)
+        if not partitions or not {"CPUTot", "CPUEfctv"} <= numbers.keys():
+            continue
+        num_cpus, memory_mb = numbers["CPUTot"], numbers.get("MemSpecLimit", 0)
+        sizes = num_cpus - numbers["CPUEfctv"], memory_mb, numbers.get("ThreadsPerCore", 1)
+        for name in partitions[1].split(","):
+            earlier = reserved.get((name, num_cpus), Reserved())
+            reserved[name, num_cpus] = Reserved(*map(max, earlier, sizes))
+    return reserved
+
+
+def read_partitions(
+    *options: str, reserved: Mapping[tuple[str, int], Reserved] = MappingProxyType({})
+) -> dict[str, Partition]:
     """Return the partitions that `sinfo` lists; it prints one line per kind of node."""
     partitions: dict[str, Partition] = {}
     lines = ask("sinfo", "--noheader", "--format=%P|%a|%l|%c|%m|%G", *options) or ""
     for marked, state, limit, cpus, memory, gres in re.findall(_NODES, lines):
-        name, num_cores = marked.removesuffix("*"), int(cpus)
+        name = marked.removesuffix("*")
         num_gpus = sum(map(int, re.findall(r"\bgpu:(?:[^:,(]+:)*(\d+)", gres)))
-        sizes = [num_cores, math.inf, math.inf, math.inf]
-        if num_gpus:
-            sizes = [num_cores, num_cores // num_gpus, int(memory) // num_gpus, int(memory)]
+        reservation = reserved.get((name, int(cpus)))
+        sizes = _usable_sizes(int(cpus), int(memory), num_gpus, reservation or Reserved())
         has_gpus = bool(re.search(r"\bgpu\b", gres))
         if earlier := partitions.get(name):
             has_gpus |= earlier.has_gpus
@@ -82,6 +123,19 @@ def read_partitions(*options: str) -> dict[str, Partition]:
         is_default = marked != name
         partitions[name] = Partition(is_default, state == "up", has_gpus, _minutes(limit), *sizes)
     return partitions
+
+
+def _usable_sizes(num_cpus: int, memory_mb: int, num_gpus: int, reserved: Reserved) -> list[float]:
+    """Return the sizes of a `Partition` with one kind of node."""
+    num_usable, memory_mb = num_cpus - reserved.num_cpus, memory_mb - reserved.memory_mb
+    if not num_gpus:
+        return [num_usable, *[math.inf] * 4]
+    share = num_usable // num_gpus
+    if reserved.num_cpus:
+        share -= share % reserved.threads_per_core  # Slurm allocates whole cores.
+        # A job keeps its only worker, even if that leaves another GPU idle.
+        share = max(share, min(2, num_cpus // num_gpus))
+    return [num_usable, share, memory_mb // num_gpus, memory_mb, num_usable]
 
 
 def _minutes(limit: str) -> float:
@@ -104,9 +158,20 @@ class Cluster:
         # The partition, or several with commas, of the jobs without and with a GPU.
         self._cpu = self._gpu = ""
         self._gpu_choices: list[str] = []
+        self._usable: dict[str, Partition] = {}
+        self._with_known_reservations: set[str] = set()
 
-    def resources(self, minutes: int, gpus: int | Callable[[Wildcards], int]) -> dict[str, Any]:
-        """Return a rule's `runtime`, `gpu`, `slurm_account` and `compute.gpu_resources`."""
+    def resources(
+        self,
+        minutes: int,
+        gpus: int | Callable[[Wildcards], int],
+        needed_minutes: Callable[[str, Wildcards, int, bool], float] = lambda *job: 0,
+    ) -> dict[str, Any]:
+        """Return a rule's `runtime`, `gpu`, `slurm_account` and `compute.gpu_resources`.
+
+        `needed_minutes` takes a job's rule, wildcards, threads and whether it has a GPU. If that
+        is more than `minutes`, the job gets it, and each retry as much again.
+        """
         compute = self._compute
         if compute["device"] == "cpu":
             gpus = 0
@@ -117,12 +182,15 @@ class Cluster:
         gpu_resources = dict(compute["gpu_resources"])
         gpu_runtime: int | str | None = gpu_resources.pop("runtime", None)
 
-        def runtime(wildcards: Wildcards, rulename: str) -> int | str:
-            if gpu_runtime is not None and count(wildcards):
+        def runtime(
+            wildcards: Wildcards, rulename: str, threads: int = 1, attempt: int = 1
+        ) -> int | str:
+            has_gpu = bool(count(wildcards))
+            if gpu_runtime is not None and has_gpu:
                 return gpu_runtime
+            needed = math.ceil(attempt * needed_minutes(rulename, wildcards, threads, has_gpu))
             # Above its partition's limit, a job would be refused or would never start.
-            partitions = self._partitions_of(rulename, has_gpu=bool(count(wildcards)))
-            return int(min([minutes, *(partition.max_minutes for partition in partitions)]))
+            return int(min(max(minutes, needed), self._max_minutes(rulename, has_gpu)))
 
         def if_gpu(value: object, otherwise: object) -> Callable[[Wildcards], object]:
             return lambda wildcards: value if count(wildcards) else otherwise
@@ -151,12 +219,41 @@ class Cluster:
         # With `mpi`, the plugin starts a job once, and leaves `srun` to it.
         return resources | {"mpi": "srun", "tasks": num_nodes, "tasks_per_gpu": 0}
 
-    def cores_per_process(self, rule: str, has_gpu: bool) -> float:
+    def _max_minutes(self, rule: str, has_gpu: bool) -> float:
+        limits = [partition.max_minutes for partition in self._partitions_of(rule, has_gpu)]
+        return min(limits, default=math.inf)
+
+    def is_at_partition_limit(self, job: Snakemake) -> bool:
+        """Return whether a job's time limit is that of its partition, and not the user's choice."""
+        has_gpu = requests_gpu(job.resources)
+        if self._configured(job.name, "runtime", has_gpu) is not None:
+            return False
+        return bool(job.resources.get("runtime") == self._max_minutes(job.name, has_gpu))
+
+    def partitions_allowing(self, minutes: float, has_gpu: bool) -> list[str]:
+        """Return the partitions for a job of this length; those with GPUs only if it has one."""
+        return [
+            name
+            for name, partition in self._usable.items()
+            if partition.has_gpus == has_gpu and partition.max_minutes >= minutes
+        ]
+
+    def count_workers(self, num_threads: int, resources: Mapping[str, Any]) -> int:
+        """Return the loader workers of each process of a submitted job."""
+        is_training = bool(resources.get("nodes"))
+        num_processes = self._compute["num_processes"] if is_training else 1
+        return spare_cores(num_threads, num_processes, self._compute["num_threads"])
+
+    def knows_reserved_cores(self, rule: str, has_gpu: bool) -> bool:
+        return {*self._names_of(rule, has_gpu)} <= self._with_known_reservations
+
+    def cores_per_process(self, rule: str, has_gpu: bool, num_processes: int = 1) -> float:
         """Return the most cores that a process should ask for; infinity if that is unknown."""
         partitions = self._partitions_of(rule, has_gpu)
         limits = [partition.cores_per_node for partition in partitions]
         if has_gpu:
             limits += [partition.cores_per_gpu for partition in partitions]
+            limits += [partition.cores_per_gpu_node / num_processes for partition in partitions]
         return min(limits, default=math.inf)
 
     def memory_mb_per_gpu(self, rule: str, num_gpus: int) -> float:
@@ -180,12 +277,17 @@ class Cluster:
         return value
 
     def _partitions_of(self, rule: str, has_gpu: bool = True) -> list[Partition]:
+        return [self._partitions[name] for name in self._names_of(rule, has_gpu)]
+
+    def _names_of(self, rule: str, has_gpu: bool) -> list[str]:
         default = self._gpu if has_gpu else self._cpu
-        return self._listed(self._configured(rule, "slurm_partition", has_gpu) or default)
+        return self._known(self._configured(rule, "slurm_partition", has_gpu) or default)
+
+    def _known(self, names: object) -> list[str]:
+        return [name for name in str(names).strip("'\"").split(",") if name in self._partitions]
 
     def _listed(self, names: object) -> list[Partition]:
-        parts = str(names).strip("'\"").split(",")
-        return [self._partitions[name] for name in parts if name in self._partitions]
+        return [self._partitions[name] for name in self._known(names)]
 
     def connect(self, settings: Snakemake) -> None:
         """Choose the partitions, and write the file by which the plugin assigns jobs to them.
@@ -209,15 +311,17 @@ class Cluster:
         cpu, gpu = (str(self._compute[key]) for key in ("slurm_partition", "slurm_gpu_partition"))
         if settings.partition_config or (os.getenv(PARTITION_FILE_VARIABLE) and not (cpu or gpu)):
             return
-        self._partitions = partitions = read_partitions("--all")
+        reserved = read_reserved()
+        self._with_known_reservations = {name for name, _ in reserved}
+        self._partitions = partitions = read_partitions("--all", reserved=reserved)
         for key, names in (("slurm_partition", cpu), ("slurm_gpu_partition", gpu)):
             for name in names.split(",") if names and partitions else ():
                 check_one_of(f"compute.{key}", name, partitions)
         default = next((name for name, one in partitions.items() if one.is_default), "")
         self._cpu = cpu = cpu or os.getenv("SBATCH_PARTITION") or default
         # Without --all, `sinfo` omits hidden partitions and those of other groups.
-        usable = read_partitions().items()
-        self._gpu_choices = [name for name, one in usable if one.has_gpus and one.is_up]
+        self._usable = {name: one for name, one in read_partitions().items() if one.is_up}
+        self._gpu_choices = [name for name, one in self._usable.items() if one.has_gpus]
         if not gpu and any(partition.has_gpus for partition in self._listed(cpu)):
             gpu = cpu
         elif not gpu and cpu and len(self._gpu_choices) == 1:
@@ -270,30 +374,6 @@ def check_nodes(jobs: Iterable[Snakemake], is_local: bool) -> None:
         )
 
 
-# What to do about a message of Slurm; the first match applies.
-ADVICE = {
-    r"\bTIMEOUT\.|DUE TO TIME LIMIT": (
-        "Only a training that saves a checkpoint within the limit continues. For more time, add "
-        "--set-resources {rule}:runtime=MINUTES, or choose a partition that allows it."
-    ),
-    r"OUT_OF_MEMORY|oom.kill|Out Of Memory|exceeded.*memory": (
-        "For more memory, add --set-resources {rule}:mem_mb=MB."
-    ),
-    r"(Max|Grp)Submit": "Add --jobs N, with fewer jobs than your cluster lets you submit at once.",
-    # Every refusal by a policy ends with "size and/or time limits", whatever its reason.
-    r"(?<!and/or )time limit|TimeLimit|MaxWall": (
-        "For less time, add --set-resources {rule}:runtime=MINUTES."
-    ),
-    r"invalid partition|No partition|Partition(Down|Inactive)": (
-        "Set compute.slurm_partition or compute.slurm_gpu_partition (`sinfo` lists the choices), "
-        "unless your profile names a partition."
-    ),
-    r"node configuration|Memory specification|CPU count|PerJob|PerNode": (
-        "Choose a partition with suitable nodes, or ask for less: --set-resources "
-        "{rule}:mem_mb=MB, --set-threads {rule}=N or, without a GPU, compute.device=cpu."
-    ),
-    r"account(?!ing)": "Set compute.slurm_account.",
-}
 # An error of slurmstepd or srun in the log that Slurm keeps, other than a command's exit code.
 _SLURM_ERROR = re.compile(r"(?:\[[^]]*\] ?|slurm\S+ |srun: )+error: (?!.*Exited with)(.*)")
 _CANCELLED = re.compile(r"\*\*\* (?:JOB|STEP) \S+ ON \S+ CANCELLED AT \S+(.*) \*\*\*")
@@ -304,19 +384,15 @@ _EXCEPTION = re.compile(
 _STATE = re.compile(r"SLURM-job '\S+' failed,? .*?SLURM status is: '(\w+)'\.")
 
 
-def advice(rule: str, message: str) -> str:
-    """Return what to do about a message of Slurm, or ""."""
-    texts = (text for pattern, text in ADVICE.items() if re.search(pattern, message, re.I))
-    return next(texts, "").format(rule=rule)
-
-
-def explain(rule: str, message: str, log: Sequence[str]) -> list[str]:
+def explain(
+    rule: str, message: str, log: Sequence[str], num_workers: int = MAX_WORKERS
+) -> list[str]:
     """Return the lines that explain a failed job, from the executor's message and Slurm's log."""
     lines = [_STATE.sub(r"Slurm reports \1.", message).strip()]
     # Without their ids and times, the errors of many jobs are equal and are printed once.
     errors = (_SLURM_ERROR.match(_CANCELLED.sub(r"cancelled\1", line)) for line in log)
     lines += [*dict.fromkeys(match[1] for match in errors if match)][:3]
-    lines.append(advice(rule, " ".join(lines)))
+    lines.append(advice(rule, " ".join(lines), num_workers))
     text = "\n".join(log)
     if exception := _EXCEPTION.search(text):
         lines += exception[0].splitlines()

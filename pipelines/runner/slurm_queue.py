@@ -8,17 +8,26 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from snakemake.jobs import GroupJob
+
 from pipelines.plan.job import Snakemake
-from pipelines.runner.slurm import advice, ask
+from pipelines.runner.slurm import CountWorkers, ask, assume_most_workers
+from pipelines.runner.slurm_advice import advice
 
 log = logging.getLogger(__name__)
 
 # Reasons for a pending job that don't end when other jobs do (see `man squeue`).
 BLOCKED = re.compile(
     r"Partition(TimeLimit|NodeLimit|Config|Down|Inactive)|PerJob|PerNode|MaxWall|QOSMin|Invalid"
-    r"|NotAllowed|BadConstraints|Minutes(Limit)?$|held",
+    r"|NotAllowed|BadConstraints|(?<!Run)Minutes(Limit)?$|GrpWall|MaxMemPerLimit|held",
     re.IGNORECASE,
 )
+# Limits on the sum of the running jobs of a user, account or QOS. One job alone may exceed them.
+SHARED_LIMIT = re.compile(r"(Max|Grp)(Cpu|Mem|GRES|Node|Billing)|(QOS|Association)Resource", re.I)
+# States in which a job counts towards them.
+ACTIVE = {"RUNNING", "CONFIGURING", "COMPLETING", "SUSPENDED"}
+# Slurm updates a job's reason only when it next tries to start that job.
+NUM_IDLE_CHECKS = 2
 SUBMITTED = re.compile(r"Job (\S+) has been submitted with SLURM jobid (\d+)")
 # The plugin asks at least every three minutes, and so has seen any end of a job by then.
 LOST_SECONDS = 600
@@ -27,9 +36,14 @@ LOST_SECONDS = 600
 class Queue(logging.Handler):
     """The submitted jobs of one run, whose Slurm ids it takes from the plugin's messages."""
 
-    def __init__(self, workflow: Snakemake, settings: Snakemake) -> None:
+    def __init__(
+        self,
+        workflow: Snakemake,
+        settings: Snakemake,
+        count_workers: CountWorkers = assume_most_workers,
+    ) -> None:
         super().__init__()
-        self._workflow = workflow
+        self._workflow, self._count_workers = workflow, count_workers
         self._slurm_ids: dict[str, str] = {}
         self._seconds = settings.init_seconds_before_status_checks
         self._may_requeue = settings.requeue
@@ -38,6 +52,7 @@ class Queue(logging.Handler):
         # Numbers of consecutive checks that found a job interrupted, or not listed any more.
         self._num_interrupted: Counter[str] = Counter()
         self._num_unlisted: dict[str, int] = {}
+        self._num_idle = 0  # Consecutive checks at which none of the user's jobs was active.
         self._warnings: set[str] = set()
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -69,6 +84,9 @@ class Queue(logging.Handler):
             return
         rows = re.findall(r"^(\w+)\|(\w+)\|?(.*)", text, re.MULTILINE)
         listed = {slurm_id: (state, reason) for slurm_id, state, reason in rows}
+        # This run may be a job itself, which does not end before those that it waits for.
+        active = {slurm_id for slurm_id, (state, _) in listed.items() if state in ACTIVE}
+        self._num_idle = 0 if active - {os.getenv("SLURM_JOB_ID")} else self._num_idle + 1
         for slurm_id, job in jobs.items():
             if slurm_id in listed:
                 self._num_unlisted[slurm_id] = 0
@@ -82,10 +100,8 @@ class Queue(logging.Handler):
                     )
 
     def _check_listed(self, slurm_id: str, job: Snakemake, state: str, reason: str) -> None:
-        if state == "PENDING" and BLOCKED.search(reason):
-            self._warn(
-                f"Slurm does not start the jobs of {job.name}: {reason}. {advice(job.name, reason)}"
-            )
+        if state == "PENDING":
+            self._check_pending(job, reason)
         count = self._num_interrupted[slurm_id] + 1 if state in self._interrupted else 0
         self._num_interrupted[slurm_id] = count
         # At the first sighting, Slurm may be about to requeue the job itself.
@@ -95,6 +111,23 @@ class Queue(logging.Handler):
             # Report it as an executor does, so that `retries` applies.
             job.log_error(f"Slurm reports {state}, and does not requeue the job.")
             self._workflow.scheduler.error_callback(job)
+
+    def _check_pending(self, job: Snakemake, reason: str) -> None:
+        if BLOCKED.search(reason):
+            problem = f"Slurm does not start the jobs of {job.name}: {reason}."
+        elif SHARED_LIMIT.search(reason) and self._num_idle >= NUM_IDLE_CHECKS:
+            problem = (
+                f"Slurm does not start the jobs of {job.name}, although none of yours is running: "
+                f"{reason}."
+            )
+            if "PerUser" not in reason:
+                problem += " They may only be waiting for other users who share this limit."
+        else:
+            return
+        members = job.jobs if isinstance(job, GroupJob) else [job]
+        rules = sorted({member.name for member in members})
+        num_workers = max(self._count_workers(one.threads, one.resources) for one in members)
+        self._warn(f"{problem} {advice(rules, reason, num_workers)}")
 
     def _warn(self, message: str) -> None:
         if message not in self._warnings:

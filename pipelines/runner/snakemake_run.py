@@ -31,7 +31,7 @@ from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import project_folder
 from pipelines.io.system import IS_WINDOWS, stop_signals
 from pipelines.plan.ignored_edits import describe_ignored_edits
-from pipelines.plan.job import Job, Snakemake
+from pipelines.plan.job import Job, Snakemake, Wildcards
 from pipelines.plan.links import link_all
 from pipelines.plan.own_tables import PAGES, check_request
 from pipelines.plan.plan import Plan
@@ -46,6 +46,7 @@ from pipelines.runner.failures import Failures
 from pipelines.runner.file_times import recording_times, restore_times
 from pipelines.runner.installation import check_commands
 from pipelines.runner.jobs import run_job, single_jobs
+from pipelines.runner.long_jobs import LongJobs
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
 from pipelines.runner.output_keeper import OutputKeeper
 from pipelines.runner.repeated_work import (
@@ -67,9 +68,9 @@ MIN_FORECAST_SECONDS = 10
 class RunLog(logging.Handler):
     """Log handler that notes failures, and passes records to Snakemake's console or to ours."""
 
-    def __init__(self) -> None:
+    def __init__(self, failures: Failures | None = None) -> None:
         super().__init__()
-        self.failures = Failures()
+        self.failures = failures or Failures()
         self.listeners: list[logging.Handler] = [self.failures]
         self.default: logging.Handler | None = None
         self._console: logging.Handler | None = None
@@ -105,6 +106,7 @@ class SnakemakeRun:
         self._reusing_rules: set[Snakemake] = set()
         self.cluster = Cluster(workflow, plan.settings.compute)
         self.cores = Cores(workflow, plan.settings.compute, self.cluster)
+        self._long_jobs = LongJobs(plan, rules, self.cluster)
         self.is_module = not workflow.modifier.is_main_snakefile()
         # Rules of an importing workflow are left as they are.
         self.earlier_rules = set(workflow.rules)
@@ -128,10 +130,19 @@ class SnakemakeRun:
         sys.excepthook = hide_interrupt
         # A large plan has millions of live objects, which make garbage collection slow.
         gc.set_threshold(5_000_000)
-        self._log = RunLog()
+        self._log = RunLog(Failures(self.cluster.count_workers))
         patches.replace_log_handler(workflow, self._log.wrapping)
         patches.wrap_execute(workflow, self.execute)
         patches.keep_one_timer()
+
+    def needed_minutes(self, rule: str, wildcards: Wildcards, threads: int, has_gpu: bool) -> float:
+        """Return the time that a job must get; 0 without a cluster, where nothing limits it."""
+        if not self.cores.is_for_cluster:
+            return 0.0
+        with stopping():
+            return self._long_jobs.needed_minutes(
+                self._workflow.get_rule(rule), wildcards, threads, has_gpu
+            )
 
     @stopping()
     def complete_rules(self) -> None:
@@ -199,7 +210,9 @@ class SnakemakeRun:
             if executor.name == "slurm":
                 self.cluster.connect(settings)
                 self._log.listeners.insert(0, TimeLimits(workflow))
-                self._log.listeners.append(queue := Queue(workflow, settings))
+                self._log.listeners.append(
+                    queue := Queue(workflow, settings, self.cluster.count_workers)
+                )
                 self._while_jobs_run.enter_context(queue.watching())
             # A module's `onstart` and `onerror` are not called, which the terminal needs.
             if output.quiet or output.verbose or not self._log.default or self.is_module:
@@ -283,6 +296,8 @@ class SnakemakeRun:
             check_outputs(waiting)
         self.cluster.check_gpus(waiting)
         self.cores.warn_of_limit(waiting)
+        if self.cores.is_for_cluster:
+            self._long_jobs.check(waiting)
         if not self._workflow.touch:
             check_nodes(waiting, self._workflow.local_exec)
             self._check_networks()

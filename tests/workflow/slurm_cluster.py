@@ -73,9 +73,10 @@ PartitionName=accel Nodes={gpu_nodes} MaxTime=1-0 State=UP
 PartitionName=urgent Nodes={gpu_nodes} PriorityTier=9 State=DOWN
 """
 # More cores and memory than there may be: config_overrides lets jobs queue by these numbers.
+# Jobs can use four cores, while sinfo shows six.
 NODE = (
-    "NodeName={node} NodeHostname={host} NodeAddr=127.0.0.1 Port={port} CPUs=4 RealMemory=64000"
-    "{gres} State=UNKNOWN\n"
+    "NodeName={node} NodeHostname={host} NodeAddr=127.0.0.1 Port={port} RealMemory=64000"
+    " Sockets=1 CoresPerSocket=6 CoreSpecCount=2{gres} State=UNKNOWN\n"
 )
 GRES = "NodeName={node} Name=gpu Type=h200 File={root}/dev/{node}-gpu[0-{last}]\n"
 

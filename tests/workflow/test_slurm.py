@@ -2,6 +2,7 @@
 
 import csv
 import json
+import random
 import re
 import shutil
 import subprocess
@@ -18,6 +19,7 @@ from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED
 from pipelines.settings.sections import merged
 from tests.simulated_cuda.machines import with_gpus
 from tests.workflow.conftest import once
+from tests.workflow.edited_projects import Table5
 from tests.workflow.slurm_cluster import obstacle, running_cluster, wait_until
 from tests.workflow.test_recordings import write_days
 from tests.workflow.workspace import REPOSITORY, TIMEOUT_SECONDS, Workspace, environment
@@ -77,6 +79,7 @@ def run_on_cluster(work, folder):
         states = cluster.states()
         searched = search_recordings(folder / "recordings", work.code)
         jobs = cluster.jobs()
+        reused = remove_a_test_video(folder / "reused", cluster)
         part = "results/motion/flow/smoke/demo_smoke/shard-0000-of-0002.h5"
         # Spaces, braces and quotes must survive the way through sbatch and srun.
         raft = "set=motion={flow: {source: raft}, raft: {weights: 'no such file.pth'}}"
@@ -93,6 +96,7 @@ def run_on_cluster(work, folder):
         "log": log,
         "states": states,
         "jobs": jobs,
+        "reused": reused,
         "searched": searched,
         "failed": {"returncode": failed.returncode, "stdout": failed.stdout},
         "refused": refused.stdout,
@@ -121,6 +125,24 @@ def search_recordings(folder, code):
     """Train on two recordings and search a third; return the output."""
     folder.mkdir()
     return run(Workspace.create(folder, write_days(folder), code), EVENTS).stdout
+
+
+def remove_a_test_video(folder, cluster):
+    """Train locally, remove a test video, and ask the cluster for the network again."""
+    project = Table5(folder, random.Random(0))
+    project.create(device="cpu")
+    work = Workspace(folder, REPOSITORY, {})
+    model = "results/evaluation/ucf101/random/split1/seed0/model.pt"
+    work.make(model)
+    trained, num_trainings = (folder / model).read_bytes(), len(cluster.trainings())
+    project.unlist_test_video()
+    answer = run(work, model)
+    assert answer.returncode == 0, answer.stdout
+    return {
+        "states": [state for state, *_ in cluster.trainings()[num_trainings:]],
+        "log": next(folder.glob("logs/*/finetune/*")).read_text(),
+        "is_same": (folder / model).read_bytes() == trained,
+    }
 
 
 def run_and_kill(work, cluster):
@@ -205,7 +227,7 @@ def test_a_training_resumes_after_a_preemption_and_a_dead_node(finished):
 def test_jobs_get_the_partition_time_limit_and_cores_that_fit(finished):
     fields = "Partition", "TimeLimit", "CPUs/Task"
 
-    # A node has two cores for each GPU: one computes, and one loads.
+    # Without its reserved cores, a node has two for each GPU: one computes, and one loads.
     assert {job["rule"]: [*map(job.get, fields)] for job in finished.jobs}.items() >= {
         "finetune": ["accel", "1-00:00:00", "2"],
         "test_model": ["accel", "12:00:00", "2"],
@@ -264,3 +286,11 @@ def test_a_training_of_one_process_resumes_on_two_nodes(finished):
 def test_a_job_with_an_unusable_gpu_fails_instead_of_taking_the_cpu(finished):
     assert "1 job failed" in finished.unusable
     assert "Tesla V100" in finished.unusable
+
+
+@needs_slurm
+def test_a_removed_test_video_trains_nothing(finished):
+    assert finished.reused["states"] == ["COMPLETED"]
+    assert "reused" in finished.reused["log"]
+    assert "step" not in finished.reused["log"]
+    assert finished.reused["is_same"]

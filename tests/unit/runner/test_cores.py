@@ -46,3 +46,38 @@ def test_a_job_gets_its_workers_up_to_its_share(monkeypatch, wanted, alone, rese
 
     assert threads({}) == jobs["training"].needs.cores == reserved
     assert limits.preprocessing == 64 - 2 * reserved
+
+
+@pytest.mark.parametrize(
+    ("options", "is_local", "num_jobs", "num_threads"),
+    [("--cores all", True, 8, 8), ("", True, 8, 8), ("-c 96", True, 96, 8), ("", False, 96, 21)],
+)
+def test_a_cpu_quota_limits_a_local_run(monkeypatch, options, is_local, num_jobs, num_threads):
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "0")
+    monkeypatch.setattr("sys.argv", ["snakemake", *options.split()])
+    monkeypatch.setattr("pipelines.runner.cores.cpu_quota", lambda: 8)
+    monkeypatch.setattr("pipelines.runner.cores.available_cpu_count", lambda: 96)
+    limits, settings = {"_cores": 96}, Mock(cores=96, nodes=None)
+    workflow = Mock(global_resources={}, resource_settings=settings, remote_exec=False)
+    workflow.register_resource = limits.__setitem__
+    cluster = Mock(cores_per_process=lambda *_: 64, memory_mb_per_gpu=lambda *_: 10**6)
+    cores = Cores(workflow, COMPUTE, cluster)
+
+    cores.start(Mock(common_settings=Mock(local_exec=is_local, dryrun_exec=False)))
+
+    assert limits["_cores"] == num_jobs
+    assert cores.threads(workers=lambda wildcards, memory_mb: 20)({}) == num_threads
+
+
+@pytest.mark.parametrize(
+    ("share", "is_known", "expected"),
+    [(16, True, 16), (16, False, 14), (10, False, 9), (2, False, 2)],
+)
+def test_workers_beyond_eight_leave_cores_that_a_node_may_reserve(share, is_known, expected):
+    workflow = Mock(remote_exec=False)
+    cluster = Mock(cores_per_process=lambda *_: share, memory_mb_per_gpu=lambda *_: 10**6)
+    cluster.knows_reserved_cores.return_value = is_known
+
+    threads = Cores(workflow, COMPUTE, cluster).threads(workers=lambda wildcards, memory_mb: 32)
+
+    assert threads({}) == expected

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
+from snakemake.jobs import GroupJob
 from snakemake.resources import Resources
 from snakemake_executor_plugin_slurm.partitions import get_best_partition, read_partition_file
 
@@ -191,8 +192,8 @@ def test_srun_gets_the_configuration_that_the_plugin_removes(submit, monkeypatch
 def watch(monkeypatch):
     """Function that shows some outputs of `squeue` for one job; it returns what was done."""
 
-    def actions(*outputs):
-        job, done, remaining = Mock(jobid=3), [], iter(outputs)
+    def actions(*outputs, job=None):
+        job, done, remaining = job or Mock(jobid=3), [], iter(outputs)
         job.name = "finetune"
         scheduler = SimpleNamespace(running={job}, error_callback=lambda _: done.append("retry"))
         settings = SimpleNamespace(init_seconds_before_status_checks=400, requeue=True)
@@ -226,11 +227,100 @@ def test_an_interrupted_job_is_left_to_slurm_then_requeued_then_retried(watch, s
         (["77|PENDING|PartitionTimeLimit"] * 3, 1),
         (["77|PENDING|QOSMaxWallDurationPerJobLimit"], 1),
         (["77|PENDING|Priority", "77|PENDING|QOSMaxJobsPerUserLimit"], 0),
+        (["77|PENDING|MaxMemPerLimit"], 1),
+        (["77|PENDING|QOSMaxCpuPerUserLimit"] * 5, 1),
+        (["77|PENDING|AssocGrpMemLimit"] * 5, 1),
+        (["77|PENDING|QOSMaxCpuPerUserLimit\n5|RUNNING|None"] * 5, 0),
+        (["77|PENDING|AssocGrpCPURunMinutesLimit\n5|COMPLETING|None"] * 5, 0),
+        (["77|PENDING|QOSMaxCpuPerUserLimit", "77|RUNNING|None"], 0),  # The reason was stale.
+        (["77|PENDING|QOSMaxCpuPerUserLimit\n9|RUNNING|None"] * 5, 1),  # That is this run.
         (["77|RUNNING|None", "", "", ""], 1),
         (["77|RUNNING|None", None, None, None], 0),  # slurmctld does not answer.
     ],
 )
-def test_a_job_that_will_never_end_is_reported_once(watch, caplog, outputs, num_warnings):
+def test_a_job_that_will_never_end_is_reported_once(
+    watch, caplog, monkeypatch, outputs, num_warnings
+):
+    monkeypatch.setenv("SLURM_JOB_ID", "9")
     watch(*outputs)
 
     assert len(caplog.records) == num_warnings
+
+
+def test_the_advice_on_a_group_names_its_rules(watch, caplog):
+    members = [
+        SimpleNamespace(name=name, threads=9, resources={}) for name in ("pretrain", "retrieve")
+    ]
+
+    watch("77|PENDING|PartitionTimeLimit", job=Mock(GroupJob, jobid=3, jobs=members))
+
+    assert "pretrain:runtime=MINUTES retrieve:runtime=MINUTES" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("message", "num_workers", "setting"),
+    [
+        ("QOSMaxCpuPerUserLimit", 32, "compute.num_workers=8"),
+        ("MaxCpuPerAccount", 8, "compute.num_workers=4"),
+        ("AssocMaxCpuPerJobLimit", 0, "--set-threads finetune=N"),
+        ("QOSMaxMemoryPerUser", 20, "compute.num_workers=8"),
+        ("MaxMemPerLimit", 0, "finetune:mem_mb=MB"),
+        ("sbatch: error: at most 12 CPUs per GPU are allowed", 20, "compute.num_workers=8"),
+        ("Requested node configuration is not available", 15, "compute.num_workers=8"),
+        ("QOSMaxGRESPerUser", 8, "compute.num_processes"),
+        ("QOSMaxNodePerJobLimit", 8, "compute.num_nodes"),
+        ("QOSMinGRES", 0, "compute.slurm_partition"),
+        ("AssocGrpBillingMinutes", 8, "compute.slurm_account"),
+        ("QOSMaxCpuMinutesPerJobLimit", 8, "finetune:runtime="),
+        ("Invalid qos specification", 8, "qos=NAME"),
+    ],
+)
+def test_the_advice_on_a_policy_lowers_what_it_limits(message, num_workers, setting):
+    assert setting in slurm.advice("finetune", message, num_workers)
+
+
+# Abridged from Slurm 22.05, for a node with CoreSpecCount and MemSpecLimit.
+NODE = """NodeName=n1 Arch=x86_64 CoresPerSocket=16
+   CPUAlloc=0 CPUEfctv={usable} CPUTot={total} CPULoad=0.87
+   MemSpecLimit=4000
+   State=IDLE ThreadsPerCore={threads} TmpDisk=0
+   Partitions=urgent,all
+   CfgTRES=cpu={usable},mem=62.50G,billing={usable}
+"""
+
+
+@pytest.mark.parametrize(
+    ("total", "usable", "threads", "alone", "of_four"),
+    [(64, 64, 2, 16, 16), (64, 62, 1, 15, 15), (64, 62, 2, 14, 14), (8, 7, 1, 2, 1)],
+)
+def test_a_job_leaves_what_its_node_reserves(
+    submit, monkeypatch, total, usable, threads, alone, of_four
+):
+    answers = {
+        "sinfo": f"all*|up|30:00|{total}|64000|gpu:4",
+        "scontrol": NODE.format(total=total, usable=usable, threads=threads)
+        + NODE.format(total=256, usable=200, threads=1),
+    }
+    monkeypatch.setattr(slurm, "ask", lambda program, *_: answers[program])
+    cluster = slurm.Cluster(None, as_plain(ComputeConfig()))
+    cluster.connect(SimpleNamespace(partition_config=None, no_requeue=False))
+
+    assert cluster.knows_reserved_cores("", has_gpu=True)
+    assert [int(cluster.cores_per_process("", True, n)) for n in (1, 4)] == [alone, of_four]
+    assert cluster.memory_mb_per_gpu_node("") == 60000
+
+
+@pytest.mark.parametrize(
+    ("needed", "attempt", "minutes"),
+    [(9, 1, 60), (9, 3, 60), (70, 1, 70), (70, 2, 140), (999, 1, 240)],
+)
+def test_a_long_job_gets_its_time_within_the_partitions_limit(
+    submit, monkeypatch, needed, attempt, minutes
+):
+    monkeypatch.setattr(slurm, "ask", lambda *command: BATCH)
+    cluster = slurm.Cluster(None, as_plain(ComputeConfig()))
+    cluster.connect(SimpleNamespace(partition_config=None, no_requeue=False))
+
+    runtime = cluster.resources(60, 0, lambda *job: needed)["runtime"]
+
+    assert runtime({}, "", attempt=attempt) == minutes

@@ -1,0 +1,104 @@
+"""Time limits on a cluster for the jobs that can't resume, and so must finish in one attempt."""
+
+import logging
+import math
+from collections.abc import Iterable
+
+from pipelines.costs import smaller_videos
+from pipelines.costs.durations import duration
+from pipelines.costs.estimates import datasets_of
+from pipelines.costs.forecast import sample_videos
+from pipelines.costs.job_forecast import job_minutes
+from pipelines.costs.planned_work import job_groups
+from pipelines.io.errors import ConfigError, listed
+from pipelines.plan.job import Job, Snakemake, Wildcards
+from pipelines.plan.plan import Plan
+from pipelines.plan.rules import Rules
+from pipelines.runner.jobs import requests_gpu
+from pipelines.runner.reuse import is_training
+from pipelines.runner.slurm import Cluster
+
+# A job asks for this multiple of its forecast: a core may be a hyperthread, and shards differ.
+MARGIN = 2
+MIN_MARGIN = 1.25  # A limit below this multiple gets a warning.
+# These continue from a checkpoint or from the videos that they have finished, as trainings do.
+RESUMING_RULES = {
+    *("train_network", "train_student", "extract_student_inputs"),
+    *("describe_motion", "describe_looks", "encode_videos"),
+}
+MAX_SHARDS = 9999  # Their names have four digits.
+
+log = logging.getLogger(__name__)
+
+
+class LongJobs:
+    def __init__(self, plan: Plan, rules: Rules, cluster: Cluster) -> None:
+        self._plan, self._rules, self._cluster = plan, rules, cluster
+
+    def needed_minutes(
+        self, rule: Snakemake, wildcards: Wildcards, num_cores: int, has_gpu: bool
+    ) -> float:
+        """Return a job's forecast with the margin; 0 if it resumes or has no forecast."""
+        if is_training(rule) or self._rules.name_of(rule) in RESUMING_RULES:
+            return 0.0
+        return MARGIN * job_minutes(self._plan, self._job(rule, wildcards), num_cores, has_gpu)
+
+    def _job(self, rule: Snakemake, wildcards: Wildcards) -> Job:
+        return self._rules.job(rule, frozenset(wildcards.items()))
+
+    def check(self, jobs: Iterable[Snakemake]) -> None:
+        """Raise a ConfigError if a partition would end a job before its forecast time.
+
+        A limit that the user has chosen, or one without a margin, only gets a warning.
+        """
+        minutes_of = {job: self._forecast_minutes(job) for job in jobs if not job.is_local}
+        tight = [job for job in minutes_of if _limit(job) < MIN_MARGIN * minutes_of[job]]
+        longest_by_rule = {job.name: job for job in sorted(tight, key=minutes_of.__getitem__)}
+        errors = []
+        for rule, job in longest_by_rule.items():
+            minutes, limit = minutes_of[job], _limit(job)
+            problem = (
+                f"A job of {rule} will take about {duration(60 * minutes)} and can't resume, but "
+                f"its time limit is {duration(60 * limit)}"
+            )
+            option = f"--set-resources {rule}:runtime="
+            if not self._cluster.is_at_partition_limit(job):
+                log.warning(f"{problem}. To raise it, add {option}{math.ceil(MARGIN * minutes)}.")
+                continue
+            problem += f", the most that its partition allows. {self._remedies(job, minutes)}"
+            if minutes <= limit:
+                log.warning(problem)
+            else:
+                errors.append(f"{problem} To try it anyway, add {option}{limit}.")
+        if errors:
+            raise ConfigError("\n".join(errors))
+
+    def _forecast_minutes(self, job: Snakemake) -> float:
+        has_gpu = requests_gpu(job.resources)
+        return self.needed_minutes(job.rule, job.wildcards, job.threads, has_gpu) / MARGIN
+
+    def _remedies(self, job: Snakemake, minutes: float) -> str:
+        plan, has_gpu, remedies = self._plan, requests_gpu(job.resources), []
+        if names := self._cluster.partitions_allowing(MIN_MARGIN * minutes, has_gpu):
+            key = "slurm_gpu_partition" if has_gpu else "slurm_partition"
+            remedies.append(f"set compute.{key} to a longer partition: {listed(names)}")
+        if (dataset := job.wildcards.get("dataset")) and job.wildcards.get("shard"):
+            factor = MARGIN * minutes / _limit(job)
+            num_shards = math.ceil(factor * len(plan.datasets.shards(dataset)))
+            if num_shards <= min(MAX_SHARDS, len(plan.datasets.videos(dataset).videos)):
+                remedies.append(
+                    f"add --config set=datasets.{dataset}.num_shards={num_shards} for shorter "
+                    "jobs, which repeats the finished work on this dataset"
+                )
+        groups = [group for group, _ in job_groups(plan, [self._job(job.rule, job.wildcards)])]
+        samples = {name: sample_videos(plan, name) for name in datasets_of(groups)}
+        saved_minutes = 60 * smaller_videos.downscaling_saves(groups, samples)[0]
+        if saved_minutes and minutes - saved_minutes < _limit(job):
+            remedies.append(f"add {smaller_videos.SETTING}, which changes the trajectories")
+        return f"You can {'; or '.join(remedies or ['run it on a machine without that limit'])}."
+
+
+def _limit(job: Snakemake) -> float:
+    """Return a job's time limit in minutes. Slurm takes 0 for none."""
+    minutes = job.resources.get("runtime")
+    return minutes if isinstance(minutes, int) and minutes else math.inf

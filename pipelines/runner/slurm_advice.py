@@ -1,0 +1,67 @@
+"""The setting that cures a refusal, a failure or an endless wait on Slurm."""
+
+import re
+from collections.abc import Sequence
+
+from pipelines.costs.loader_workers import DEFAULT_WORKERS, MAX_WORKERS
+
+_FEWER_WORKERS = (
+    "Add --config set=compute.num_workers={num_workers}, which lowers the cores and memory of all "
+    "jobs with a data loader, and changes no result."
+)
+_SMALLER_JOB = (
+    "Choose a partition with suitable nodes, or ask for less: --set-resources {mem_mb}, "
+    "--set-threads {threads} or, without a GPU, compute.device=cpu."
+)
+# What to do about a message of Slurm; the first match applies. The reasons are in `man squeue`.
+ADVICE = {
+    r"\bTIMEOUT\.|DUE TO TIME LIMIT": (
+        "Only a training that saves a checkpoint within the limit continues. For more time, add "
+        "--set-resources {runtime}, or choose a partition that allows it."
+    ),
+    r"OUT_OF_MEMORY|oom.kill|Out Of Memory|exceeded.*memory": (
+        "For more memory, add --set-resources {mem_mb}."
+    ),
+    r"(Max|Grp)Submit": "Add --jobs N, with fewer jobs than your cluster lets you submit at once.",
+    # Every refusal by a policy ends with "size and/or time limits", whatever its reason.
+    r"(?<!and/or )time limit|TimeLimit|MaxWall|MinutesPerJob|RunMin": (
+        "For less time, add --set-resources {runtime}."
+    ),
+    r"Grp\w*(Minutes|Wall)": "For an account with time left, set compute.slurm_account.",
+    r"invalid partition|No partition|Partition(Down|Inactive)|QOSMin": (
+        "Set compute.slurm_partition or compute.slurm_gpu_partition (`sinfo` lists the choices), "
+        "unless your profile names a partition."
+    ),
+    r"(Max|Grp)GRES": (
+        "For fewer GPUs in a job, lower compute.num_processes. If it is 1, set "
+        "compute.slurm_account to an account that may use GPUs."
+    ),
+    r"(Max|Grp|Partition)Node": "For fewer nodes in a job, lower compute.num_nodes.",
+    r"Invalid ?qos|QOSNotAllowed": "Name a QOS that you may use with --default-resources qos=NAME.",
+    r"(Max|Grp)Mem|Memory specification": (
+        "{fewer_workers} To choose this job's memory, add --set-resources {mem_mb}."
+    ),
+    r"node configuration|BadConstraints": (
+        "{smaller_job} The partition's nodes must also have the job's GPUs."
+    ),
+    r"(Max|Grp)(Cpu|Billing)|CPU count|PerJob|PerNode": "{smaller_job}",
+    # A site's own plugin has its own words, as for a limit on the CPUs per GPU.
+    r"(?s)sbatch.*\b(cpus?|cores?|processors)\b": "{smaller_job}",
+    r"account(?!ing)": "Set compute.slurm_account.",
+    r"accounting.*policy|(QOS|Association)Resource": "{smaller_job}",
+}
+
+
+def advice(rule: str | Sequence[str], message: str, num_workers: int = MAX_WORKERS) -> str:
+    """Return what to do about a message of Slurm, or "".
+
+    A group job has several rules. `num_workers` are the loader workers of each of its processes.
+    """
+    rules = [rule] if isinstance(rule, str) else rule
+    options = {"runtime": ":runtime=MINUTES", "mem_mb": ":mem_mb=MB", "threads": "=N"}
+    fields = {key: " ".join(name + end for name in rules) for key, end in options.items()}
+    fewer = DEFAULT_WORKERS if num_workers > DEFAULT_WORKERS else num_workers // 2
+    fields["fewer_workers"] = _FEWER_WORKERS.format(num_workers=fewer) if fewer else ""
+    fields["smaller_job"] = fields["fewer_workers"] or _SMALLER_JOB.format_map(fields)
+    texts = (text for pattern, text in ADVICE.items() if re.search(pattern, message, re.I))
+    return next(texts, "").format_map(fields).strip()

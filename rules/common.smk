@@ -118,11 +118,13 @@ def memory(mem_mb, processes=1, vectors_mb=lambda wildcards: 0, has_loader=False
     """
 
     def total_mb(wildcards, threads, attempt, rulename):
-        loader_mb = num_workers = 0
-        if has_loader:
-            num_workers = count_workers(COMPUTE, threads, processes)
-            loader_mb = loader_memory.of_stage(plan, wildcards.get("stage")).total_mb(num_workers)
-        first_mb = processes * (mem_mb + loader_mb + vectors_mb(wildcards))
+        loader = loader_memory.of_stage(plan, wildcards.get("stage") if has_loader else None)
+        num_workers = count_workers(COMPUTE, threads, processes) if has_loader else 0
+        first_mb = processes * (mem_mb + loader.total_mb(num_workers) + vectors_mb(wildcards))
+        if validation_mb := processes * loader.validation_mb(num_workers):
+            # The estimate is generous, so these short-lived workers must not cause a refusal.
+            node_mb = session.cluster.memory_mb_per_gpu_node(rulename)
+            first_mb = max(first_mb - validation_mb, min(first_mb, node_mb))
         limit_mb = session.cores.max_retry_mb(rulename, num_workers)
         return max(first_mb, min(first_mb * attempt, limit_mb))
 

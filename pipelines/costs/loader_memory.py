@@ -59,6 +59,11 @@ class LoaderMemory(NamedTuple):
         batches = 2 * self.batches_per_step * pinned
         return (workers + self.shared_bytes(num_workers) + batches) // 10**6
 
+    def validation_mb(self, num_workers: int) -> int:
+        """Return the part of `total_mb` that is needed only during a validation."""
+        training = self._replace(validation_sample_bytes=0)
+        return self.total_mb(num_workers) - training.total_mb(num_workers)
+
 
 def of_stage(plan: Plan, stage: str | None) -> LoaderMemory:
     """Estimate a stage's loader. Its samples are empty if the stage has no clips."""

@@ -54,24 +54,26 @@ class LongJobs:
         minutes_of = {job: self._forecast_minutes(job) for job in jobs if not job.is_local}
         tight = [job for job in minutes_of if _limit(job) < MIN_MARGIN * minutes_of[job]]
         longest_by_rule = {job.name: job for job in sorted(tight, key=minutes_of.__getitem__)}
-        errors = []
+        errors, overrides = [], []
         for rule, job in longest_by_rule.items():
             minutes, limit = minutes_of[job], _limit(job)
             problem = (
                 f"A job of {rule} will take about {duration(60 * minutes)} and can't resume, but "
                 f"its time limit is {duration(60 * limit)}"
             )
-            option = f"--set-resources {rule}:runtime="
             if not self._cluster.is_at_partition_limit(job):
-                log.warning(f"{problem}. To raise it, add {option}{math.ceil(MARGIN * minutes)}.")
+                option = f"--set-resources {rule}:runtime={math.ceil(MARGIN * minutes)}"
+                log.warning(f"{problem}. To raise it, add {option}.")
                 continue
             problem += f", the most that its partition allows. {self._remedies(job, minutes)}"
             if minutes <= limit:
                 log.warning(problem)
             else:
-                errors.append(f"{problem} To try it anyway, add {option}{limit}.")
+                errors.append(problem)
+                overrides.append(f"{rule}:runtime={limit}")
         if errors:
-            raise ConfigError("\n".join(errors))
+            anyway = f"To start anyway, add --set-resources {' '.join(overrides)}"
+            raise ConfigError("\n".join([*errors, anyway]))
 
     def _forecast_minutes(self, job: Snakemake) -> float:
         has_gpu = requests_gpu(job.resources)

@@ -46,9 +46,9 @@ ADVICE = {
     ),
     r"(Max|Grp)(Cpu|Billing)|CPU count|PerJob|PerNode": "{smaller_job}",
     # A site's own plugin has its own words, as for a limit on the CPUs per GPU.
-    r"(?s)sbatch.*\b(cpus?|cores?|processors)\b": "{smaller_job}",
+    r"(cpu|core)s?\W+((per|to)\W+)?gpu": "{smaller_job}",
     r"account(?!ing)": "Set compute.slurm_account.",
-    r"accounting.*policy|(QOS|Association)Resource": "{smaller_job}",
+    r"(?s)sbatch.*\b(cpus?|cores?|processors|policy)\b|(QOS|Association)Resource": "{smaller_job}",
 }
 
 

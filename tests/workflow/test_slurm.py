@@ -135,12 +135,14 @@ def remove_a_test_video(folder, cluster):
     model = "results/evaluation/ucf101/random/split1/seed0/model.pt"
     work.make(model)
     trained, num_trainings = (folder / model).read_bytes(), len(cluster.trainings())
+    (log,) = folder.glob("logs/*/finetune/*")
+    training_log = log.read_text()
     project.unlist_test_video()
     answer = run(work, model)
     assert answer.returncode == 0, answer.stdout
     return {
         "states": [state for state, *_ in cluster.trainings()[num_trainings:]],
-        "log": next(folder.glob("logs/*/finetune/*")).read_text(),
+        "new_lines": log.read_text().removeprefix(training_log),
         "is_same": (folder / model).read_bytes() == trained,
     }
 
@@ -291,6 +293,6 @@ def test_a_job_with_an_unusable_gpu_fails_instead_of_taking_the_cpu(finished):
 @needs_slurm
 def test_a_removed_test_video_trains_nothing(finished):
     assert finished.reused["states"] == ["COMPLETED"]
-    assert "reused" in finished.reused["log"]
-    assert "step" not in finished.reused["log"]
+    assert "reused" in finished.reused["new_lines"]
+    assert "step" not in finished.reused["new_lines"]
     assert finished.reused["is_same"]

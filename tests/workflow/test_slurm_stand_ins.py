@@ -34,8 +34,9 @@ SMALL_CLUSTER = (
 LARGE_CLUSTER = (
     "cpu*|up|8:00:00|64|256000|(null)",
     "gpu|up|2-00:00:00|64|256000|gpu:4",
-    "few_cores|up|1-00:00:00|24|256000|gpu:4",
+    "few_cores|up|1-00:00:00|24|60000|gpu:4",
 )
+ONE_DAY = "encode_fisher:runtime=1440", "sample_descriptors:runtime=1440"
 ACCEPT = "echo $$ | tee -a ids"
 REFUSE = "echo 'sbatch: error: QOSMaxSubmitJobPerUserLimit' >&2; exit 1"
 
@@ -219,8 +220,8 @@ def test_a_limit_that_cuts_the_loaders_cores_gets_a_warning(submit):
         ("9-00:00:00", [], 3516, []),
         ("2-00:00:00", [], 2880, []),
         ("1-06:00:00", [], 1800, ["longer partition: long"]),
-        ("1-00:00:00", [], None, ["long", "num_shards=3", "max_height_px", "runtime=1440"]),
-        ("1-00:00:00", ["--set-resources", "encode_fisher:runtime=1440"], 1440, ["runtime=3516"]),
+        ("1-00:00:00", [], None, ["long", "num_shards=3", "max_height_px", *ONE_DAY]),
+        ("1-00:00:00", ["--set-resources", *ONE_DAY], 1440, ["runtime=3516"]),
     ],
 )
 def test_a_job_that_cannot_resume_gets_its_time_or_a_remedy(
@@ -228,11 +229,11 @@ def test_a_job_that_cannot_resume_gets_its_time_or_a_remedy(
 ):
     slurm(partitions=[f"main*|up|{limit}|8|256000|(null)", "long|up|infinite|8|256000|(null)"])
     # As many pixels as 500 clips of 10 s at 720p, which take 29 hours. They are never generated.
-    videos = {"num_train_per_class": 1, "num_test_per_class": 1, "num_unlabelled": 488}
+    videos = {"num_train_per_class": 1, "num_test_per_class": 1, "num_unlabelled": 482}
     videos |= {"num_frames": 300, "height": 720, "width": 1280}
     work = workspace(datasets={"demo": {"num_shards": 1, "demo_videos": videos}})
     work = replace(work, variables={"LOGIN_CORES": "2"})
-    vectors = "results/encoding/vectors/paper/demo.all/demo/shard-0000-of-0001.h5"
+    vectors = "results/encoding/vectors/paper/demo.split1/demo/shard-0000-of-0001.h5"
     snakefile = "--snakefile", str(Path(__file__).with_name("submit_at_once.smk"))
 
     answer = work.execute(["snakemake", vectors, *options, *OPTIONS, *work.arguments(), *snakefile])

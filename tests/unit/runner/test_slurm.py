@@ -267,6 +267,8 @@ def test_the_advice_on_a_group_names_its_rules(watch, caplog):
         ("MaxMemPerLimit", 0, "finetune:mem_mb=MB"),
         ("sbatch: error: at most 12 CPUs per GPU are allowed", 20, "compute.num_workers=8"),
         ("Requested node configuration is not available", 15, "compute.num_workers=8"),
+        ("sbatch: error: the cpu partition needs an account", 8, "compute.slurm_account"),
+        ("sbatch: error: Job violates accounting/QOS policy", 20, "compute.num_workers=8"),
         ("QOSMaxGRESPerUser", 8, "compute.num_processes"),
         ("QOSMaxNodePerJobLimit", 8, "compute.num_nodes"),
         ("QOSMinGRES", 0, "compute.slurm_partition"),

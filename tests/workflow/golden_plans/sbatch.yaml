@@ -7,7 +7,7 @@ each kind of job:
 - detect_actions            -p gpu -t 720 --mem 16000 --cpus-per-task=9 --gpus=1
 - detect_people             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - distill_motion            -p gpu -t 2880 --mem 16007 --nodes=1 --cpus-per-task=9 --gpus=1
-- distill_motion            -p gpu -t 2880 --mem 16774 --nodes=1 --cpus-per-task=9 --gpus=1
+- distill_motion            -p gpu -t 2880 --mem 20998 --nodes=1 --cpus-per-task=9 --gpus=1
 - encode_fisher             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - encode_frames             -p gpu -t 720 --mem 16000 --cpus-per-task=9 --gpus=1
 - extract_edges             -p gpu -t 720 --mem 4000 --cpus-per-task=1 --gpus=1
@@ -19,14 +19,14 @@ each kind of job:
 - extract_steps             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - finetune                  -p gpu -t 2880 --mem 16001 --nodes=1 --cpus-per-task=9 --gpus=1
 - finetune                  -p gpu -t 2880 --mem 16003 --nodes=1 --cpus-per-task=9 --gpus=1
-- finetune                  -p gpu -t 2880 --mem 16611 --nodes=1 --cpus-per-task=9 --gpus=1
-- finetune                  -p gpu -t 2880 --mem 16639 --nodes=1 --cpus-per-task=9 --gpus=1
 - finetune                  -p gpu -t 2880 --mem 16897 --nodes=1 --cpus-per-task=9 --gpus=1
 - finetune                  -p gpu -t 2880 --mem 17651 --nodes=1 --cpus-per-task=9 --gpus=1
+- finetune                  -p gpu -t 2880 --mem 20707 --nodes=1 --cpus-per-task=9 --gpus=1
+- finetune                  -p gpu -t 2880 --mem 20864 --nodes=1 --cpus-per-task=9 --gpus=1
 - finetune                  -p gpu -t 2880 --mem 23017 --nodes=1 --cpus-per-task=11 --gpus=1
-- finetune                  -p gpu -t 2880 --mem 24487 --nodes=1 --cpus-per-task=16 --gpus=1
-- finetune                  -p gpu -t 2880 --mem 25253 --nodes=1 --cpus-per-task=16 --gpus=1
-- finetune                  -p gpu -t 2880 --mem 26366 --nodes=1 --cpus-per-task=16 --gpus=1
+- finetune                  -p gpu -t 2880 --mem 23096 --nodes=1 --cpus-per-task=14 --gpus=1
+- finetune                  -p gpu -t 2880 --mem 24204 --nodes=1 --cpus-per-task=14 --gpus=1
+- finetune                  -p gpu -t 2880 --mem 26421 --nodes=1 --cpus-per-task=14 --gpus=1
 - finetune_detector         -p gpu -t 2880 --mem 16001 --nodes=1 --cpus-per-task=9 --gpus=1
 - fit_clusters              -p cpu -t 480 --mem 4001 --ntasks=1 --cpus-per-task=9
 - fit_clusters              -p cpu -t 480 --mem 4003 --ntasks=1 --cpus-per-task=9
@@ -40,62 +40,61 @@ each kind of job:
 - predict_videos            -p cpu -t 480 --mem 8000 --ntasks=1 --cpus-per-task=9
 - predict_videos            -p gpu -t 720 --mem 8000 --cpus-per-task=9 --gpus=1
 - pretrain                  -p gpu -t 2880 --mem 16509 --nodes=1 --cpus-per-task=9 --gpus=1
-- pretrain                  -p gpu -t 2880 --mem 16717 --nodes=1 --cpus-per-task=9 --gpus=1
-- pretrain                  -p gpu -t 2880 --mem 24507 --nodes=1 --cpus-per-task=16 --gpus=1
-- pretrain                  -p gpu -t 2880 --mem 24756 --nodes=1 --cpus-per-task=16 --gpus=1
-- pretrain                  -p gpu -t 2880 --mem 24757 --nodes=1 --cpus-per-task=16 --gpus=1
-- pretrain                  -p gpu -t 2880 --mem 24916 --nodes=1 --cpus-per-task=16 --gpus=1
+- pretrain                  -p gpu -t 2880 --mem 20813 --nodes=1 --cpus-per-task=9 --gpus=1
+- pretrain                  -p gpu -t 2880 --mem 22341 --nodes=1 --cpus-per-task=14 --gpus=1
+- pretrain                  -p gpu -t 2880 --mem 22593 --nodes=1 --cpus-per-task=14 --gpus=1
+- pretrain                  -p gpu -t 2880 --mem 22594 --nodes=1 --cpus-per-task=14 --gpus=1
+- pretrain                  -p gpu -t 2880 --mem 22804 --nodes=1 --cpus-per-task=14 --gpus=1
 - probe_videos              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - retrieve                  -p gpu -t 720 --mem 24257 --cpus-per-task=9 --gpus=1
 - sample_descriptors        -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - search_recording          -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - self_train                -p gpu -t 2880 --mem 16003 --nodes=1 --cpus-per-task=9 --gpus=1
-- self_train                -p gpu -t 2880 --mem 16717 --nodes=1 --cpus-per-task=9 --gpus=1
+- self_train                -p gpu -t 2880 --mem 20813 --nodes=1 --cpus-per-task=9 --gpus=1
 - test_model                -p gpu -t 720 --mem 16000 --cpus-per-task=9 --gpus=1
+- test_model                -p gpu -t 720 --mem 16128 --cpus-per-task=9 --gpus=1
 - test_model                -p gpu -t 720 --mem 16257 --cpus-per-task=9 --gpus=1
 - test_model                -p gpu -t 720 --mem 18589 --cpus-per-task=9 --gpus=1
-- test_model                -p gpu -t 720 --mem 23234 --cpus-per-task=16 --gpus=1
-- test_model                -p gpu -t 720 --mem 23468 --cpus-per-task=16 --gpus=1
 - test_model                -p gpu -t 720 --mem 24086 --cpus-per-task=9 --gpus=1
-- train_supervised          -p gpu -t 2880 --mem 16784 --nodes=1 --cpus-per-task=9 --gpus=1
-- train_supervised          -p gpu -t 2880 --mem 24487 --nodes=1 --cpus-per-task=16 --gpus=1
+- train_supervised          -p gpu -t 2880 --mem 20880 --nodes=1 --cpus-per-task=9 --gpus=1
+- train_supervised          -p gpu -t 2880 --mem 22325 --nodes=1 --cpus-per-task=14 --gpus=1
 - train_teacher             -p gpu -t 2880 --mem 16001 --nodes=1 --cpus-per-task=9 --gpus=1
 - train_teacher             -p gpu -t 2880 --mem 16006 --nodes=1 --cpus-per-task=9 --gpus=1
-- train_teacher             -p gpu -t 2880 --mem 16611 --nodes=1 --cpus-per-task=9 --gpus=1
-- train_teacher             -p gpu -t 2880 --mem 16645 --nodes=1 --cpus-per-task=9 --gpus=1
+- train_teacher             -p gpu -t 2880 --mem 20707 --nodes=1 --cpus-per-task=9 --gpus=1
+- train_teacher             -p gpu -t 2880 --mem 20773 --nodes=1 --cpus-per-task=9 --gpus=1
 device=auto:
 - assign_pseudolabels       -p cpu -t 480 --mem 8000 --ntasks=1 --cpus-per-task=1
 - decode_frames             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - extract_features          -p gpu -t 720 --mem 13094 --cpus-per-task=9 --gpus=1
 - extract_flow              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- finetune                  -p gpu -t 2880 --mem 16611 --nodes=1 --cpus-per-task=9 --gpus=1
+- finetune                  -p gpu -t 2880 --mem 20707 --nodes=1 --cpus-per-task=9 --gpus=1
 - fit_clusters              -p cpu -t 480 --mem 4001 --ntasks=1 --cpus-per-task=9
 - probe_videos              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- self_train                -p gpu -t 2880 --mem 16717 --nodes=1 --cpus-per-task=9 --gpus=1
+- self_train                -p gpu -t 2880 --mem 20813 --nodes=1 --cpus-per-task=9 --gpus=1
 - test_model                -p gpu -t 720 --mem 16257 --cpus-per-task=9 --gpus=1
-- train_teacher             -p gpu -t 2880 --mem 16645 --nodes=1 --cpus-per-task=9 --gpus=1
+- train_teacher             -p gpu -t 2880 --mem 20773 --nodes=1 --cpus-per-task=9 --gpus=1
 device=cuda num_processes=4:
 - assign_pseudolabels       -p cpu -t 480 --mem 8000 --ntasks=1 --cpus-per-task=1
 - decode_frames             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - extract_features          -p gpu -t 720 --mem 13094 --cpus-per-task=9 --gpus=1
 - extract_flow              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- finetune                  -p gpu -t 2880 --mem 64608 --nodes=1 --cpus-per-task=36 --gpus=4
+- finetune                  -p gpu -t 2880 --mem 80996 --nodes=1 --cpus-per-task=36 --gpus=4
 - fit_clusters              -p cpu -t 480 --mem 4001 --ntasks=1 --cpus-per-task=9
 - probe_videos              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- self_train                -p gpu -t 2880 --mem 65220 --nodes=1 --cpus-per-task=36 --gpus=4
+- self_train                -p gpu -t 2880 --mem 81608 --nodes=1 --cpus-per-task=36 --gpus=4
 - test_model                -p gpu -t 720 --mem 16257 --cpus-per-task=9 --gpus=1
-- train_teacher             -p gpu -t 2880 --mem 64836 --nodes=1 --cpus-per-task=36 --gpus=4
+- train_teacher             -p gpu -t 2880 --mem 81348 --nodes=1 --cpus-per-task=36 --gpus=4
 device=cuda:
 - assign_pseudolabels       -p cpu -t 480 --mem 8000 --ntasks=1 --cpus-per-task=1
 - decode_frames             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - extract_features          -p gpu -t 720 --mem 13094 --cpus-per-task=9 --gpus=1
 - extract_flow              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- finetune                  -p gpu -t 2880 --mem 16611 --nodes=1 --cpus-per-task=9 --gpus=1
+- finetune                  -p gpu -t 2880 --mem 20707 --nodes=1 --cpus-per-task=9 --gpus=1
 - fit_clusters              -p cpu -t 480 --mem 4001 --ntasks=1 --cpus-per-task=9
 - probe_videos              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- self_train                -p gpu -t 2880 --mem 16717 --nodes=1 --cpus-per-task=9 --gpus=1
+- self_train                -p gpu -t 2880 --mem 20813 --nodes=1 --cpus-per-task=9 --gpus=1
 - test_model                -p gpu -t 720 --mem 16257 --cpus-per-task=9 --gpus=1
-- train_teacher             -p gpu -t 2880 --mem 16645 --nodes=1 --cpus-per-task=9 --gpus=1
+- train_teacher             -p gpu -t 2880 --mem 20773 --nodes=1 --cpus-per-task=9 --gpus=1
 device=cpu:
 - assign_pseudolabels       -p cpu -t 480 --mem 8000 --ntasks=1 --cpus-per-task=1
 - decode_frames             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
@@ -112,31 +111,31 @@ num_workers=12 num_threads=2:
 - decode_frames             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - extract_features          -p gpu -t 720 --mem 17608 --cpus-per-task=14 --gpus=1
 - extract_flow              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- finetune                  -p gpu -t 2880 --mem 20900 --nodes=1 --cpus-per-task=14 --gpus=1
+- finetune                  -p gpu -t 2880 --mem 24996 --nodes=1 --cpus-per-task=14 --gpus=1
 - fit_clusters              -p cpu -t 480 --mem 4001 --ntasks=1 --cpus-per-task=14
 - probe_videos              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- self_train                -p gpu -t 2880 --mem 21042 --nodes=1 --cpus-per-task=14 --gpus=1
+- self_train                -p gpu -t 2880 --mem 25138 --nodes=1 --cpus-per-task=14 --gpus=1
 - test_model                -p gpu -t 720 --mem 20378 --cpus-per-task=14 --gpus=1
-- train_teacher             -p gpu -t 2880 --mem 20934 --nodes=1 --cpus-per-task=14 --gpus=1
+- train_teacher             -p gpu -t 2880 --mem 25062 --nodes=1 --cpus-per-task=14 --gpus=1
 num_nodes=2 num_processes=4:
 - assign_pseudolabels       -p cpu -t 480 --mem 8000 --ntasks=1 --cpus-per-task=1
 - decode_frames             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - extract_features          -p gpu -t 720 --mem 13094 --cpus-per-task=9 --gpus=1
 - extract_flow              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- finetune                  -p gpu -t 2880 --mem 64304 --nodes=2 --ntasks=2 --cpus-per-task=36 --gres=gpu:4
+- finetune                  -p gpu -t 2880 --mem 80688 --nodes=2 --ntasks=2 --cpus-per-task=36 --gres=gpu:4
 - fit_clusters              -p cpu -t 480 --mem 4001 --ntasks=1 --cpus-per-task=9
 - probe_videos              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- self_train                -p gpu -t 2880 --mem 64608 --nodes=2 --ntasks=2 --cpus-per-task=36 --gres=gpu:4
+- self_train                -p gpu -t 2880 --mem 80996 --nodes=2 --ntasks=2 --cpus-per-task=36 --gres=gpu:4
 - test_model                -p gpu -t 720 --mem 16257 --cpus-per-task=9 --gpus=1
-- train_teacher             -p gpu -t 2880 --mem 64416 --nodes=2 --ntasks=2 --cpus-per-task=36 --gres=gpu:4
+- train_teacher             -p gpu -t 2880 --mem 80932 --nodes=2 --ntasks=2 --cpus-per-task=36 --gres=gpu:4
 slurm_gpu_partition=few_cores num_processes=4:
 - assign_pseudolabels       -p cpu -t 480 --mem 8000 --ntasks=1 --cpus-per-task=1
 - decode_frames             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - extract_features          -p few_cores -t 720 --mem 9709 --cpus-per-task=6 --gpus=1
 - extract_flow              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- finetune                  -p few_cores -t 1440 --mem 52392 --nodes=1 --cpus-per-task=24 --gpus=4
+- finetune                  -p few_cores -t 1440 --mem 60000 --nodes=1 --cpus-per-task=24 --gpus=4
 - fit_clusters              -p cpu -t 480 --mem 4001 --ntasks=1 --cpus-per-task=9
 - probe_videos              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
-- self_train                -p few_cores -t 1440 --mem 52788 --nodes=1 --cpus-per-task=24 --gpus=4
+- self_train                -p few_cores -t 1440 --mem 60000 --nodes=1 --cpus-per-task=24 --gpus=4
 - test_model                -p few_cores -t 720 --mem 13167 --cpus-per-task=6 --gpus=1
-- train_teacher             -p few_cores -t 1440 --mem 52548 --nodes=1 --cpus-per-task=24 --gpus=4
+- train_teacher             -p few_cores -t 1440 --mem 60000 --nodes=1 --cpus-per-task=24 --gpus=4

@@ -6,19 +6,21 @@ In an empty folder, with the clone on PYTHONPATH and a simulated GPU:
 
 It writes forecasts.csv: the steps of docs/table5.md on 16 cores, each without the jobs of earlier
 steps, its cheap checks, each paper's main table on 16 and 32 cores, and the totals of each paper.
+Kinetics has 340 x 256 px, except in the rows with 720p.
 """
 
 import json
 import multiprocessing
 import shutil
 import sys
+from functools import partial
 from pathlib import Path
 
 import msgspec
 import pandas as pd
 import yaml
 
-from pipelines.costs import estimates, forecast
+from pipelines.costs import estimates, forecast, work
 from pipelines.costs.build_plan import Paper
 from pipelines.costs.work import Jobs, Training
 from pipelines.runner import snakemake_run, start
@@ -35,6 +37,7 @@ STEPS = {
 }
 MAIN_TABLES = "table5", "modist_table2", "mosi_table1", "idt_table1"
 EIGHT_WORKERS = {"compute": {"num_workers": 8}, "storage": {"frames": "h264"}}
+DOWNSCALED = {"set": "trajectories.max_height_px=256"}
 
 
 def read_mb_per_second(plan, jobs):
@@ -94,7 +97,7 @@ def forecast_step(name, config, done, table="ucf101_table5", num_cores=NUM_CORES
     dry_run(f"results/{table}.csv", *PROFILE, "--configfile", "step.yaml", num_cores=num_cores)
 
 
-def forecast_papers(*options):
+def forecast_papers(*options, suffix=""):
     def lines(plan, jobs, predict):
         (settings,) = (job.stage.settings for job in jobs if job.name == "build_plan")
         papers = msgspec.convert(settings["papers"], list[Paper])
@@ -103,7 +106,7 @@ def forecast_papers(*options):
             datasets = estimates.datasets_of(group)
             samples = {dataset: forecast.sample_videos(plan, dataset) for dataset in datasets}
             total = estimates.Total.of(forecast.estimate_from_samples(group, samples))
-            add_row(name, "1_gpu" if options else "", total)
+            add_row(name + suffix, "1_gpu" if options else "", total)
         return []
 
     forecast.dry_run_lines = lines
@@ -138,6 +141,12 @@ def main():
         run(forecast_step, f"check_{path.stem}", checks, [], f"check_{path.stem}")
     run(forecast_papers)
     run(forecast_papers, *PROFILE)
+    work.TYPICAL_VIDEOS["kinetics"] = work.TypicalVideo(300, 30.0, 720, 1280)
+    for table in MAIN_TABLES:
+        run(forecast_step, f"{table}, 32 cores, 720p", {}, [], f"ucf101_{table}", 32)
+    name = "idt_table1, 32 cores, 720p, tracked at 256 px"
+    run(forecast_step, name, DOWNSCALED, [], "ucf101_idt_table1", 32)
+    run(partial(forecast_papers, suffix=", 720p"))
     pd.read_json("rows.jsonl", lines=True).round(1).to_csv("forecasts.csv", index=False)
 
 

@@ -16,7 +16,7 @@ from pipelines.io.content import identity
 from pipelines.io.forcing import is_shard, shard_tokens
 from pipelines.io.former_outputs import INPUTS, RESULTS, digest_path
 from pipelines.plan.job import Snakemake
-from pipelines.runner.reuse import inputs_digest, is_training, read_inputs
+from pipelines.runner.job_inputs import inputs_digest, is_training, read_inputs
 
 UNKNOWN = math.inf
 FRAMES = RESULTS / "frames"

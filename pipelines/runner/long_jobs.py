@@ -14,8 +14,8 @@ from pipelines.io.errors import ConfigError, listed
 from pipelines.plan.job import Job, Snakemake, Wildcards
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Rules
+from pipelines.runner.job_inputs import is_training
 from pipelines.runner.jobs import requests_gpu
-from pipelines.runner.reuse import is_training
 from pipelines.runner.slurm import Cluster
 
 # A job asks for this multiple of its forecast: a core may be a hyperthread, and shards differ.

@@ -9,9 +9,9 @@ from pipelines.io.atomic import write_text
 from pipelines.io.forcing import request_path
 from pipelines.io.former_outputs import BENCHMARK, LOG, FormerOutputs
 from pipelines.plan.job import Snakemake
+from pipelines.runner.job_inputs import is_training
 from pipelines.runner.jobs import single_jobs
 from pipelines.runner.legacy_digests import Adoption
-from pipelines.runner.reuse import is_training
 
 
 class OutputKeeper(logging.Handler):

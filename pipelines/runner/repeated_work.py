@@ -13,7 +13,7 @@ from pipelines.io.former_outputs import FORMER, digest_path
 from pipelines.plan.job import Snakemake
 from pipelines.plan.key_names import config_key
 from pipelines.plan.stage import ADDRESS, NEW_SETTINGS, UNHASHED, Stage, Stages
-from pipelines.runner.reuse import is_training
+from pipelines.runner.job_inputs import is_training
 from pipelines.settings.row_settings import RowSettings
 from pipelines.settings.sections import as_yaml, canonical
 

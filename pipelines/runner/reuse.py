@@ -10,8 +10,6 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from pipelines.io.atomic import digest_of
-from pipelines.io.content import content_digest, identity
 from pipelines.io.forcing import add_tokens, is_shard, new_token, request_path, shard_tokens
 from pipelines.io.former_outputs import (
     BENCHMARK,
@@ -23,6 +21,11 @@ from pipelines.io.former_outputs import (
     remove_version,
 )
 from pipelines.plan.job import Snakemake
+from pipelines.runner.job_inputs import inputs_digest, legacy_digest, read_inputs
+
+# Legacy (0.12): these were defined here.
+from pipelines.runner.job_inputs import is_training as is_training
+from pipelines.runner.output_keeper import OutputKeeper as OutputKeeper
 
 # The expensive rules that read their inputs whole. A training reads only some videos of its shards,
 # so it compares them itself: see `pipelines.training.training_data`.
@@ -32,20 +35,10 @@ REUSABLE_RULES = {
     *("cluster_vectors", "extract_features", "fit_clusters", "assign_pseudolabels"),
     *("extract_student_inputs", "train_student", "train_network"),
 }
-# Inputs that only tell Snakemake when to start a job, and that come and go.
-UNREAD_INPUTS = ("download", "stand_in")
-# A training's inputs that its shards determine, or that only its monitor reads.
-DERIVED_INPUTS = ("index", "edge_index", "watched_manifest", "watched_index", "watched_frames")
-# The outputs' folder is named by the settings, and the others don't affect the result.
-UNHASHED_PARAMS = ("settings", "root", "monitor", "torchrun")
 REUSED = "reused the former result, since the content of its inputs is unchanged"
 
 JobVariables = Mapping[str, Any]  # The names that a rule's command can use, such as `input`.
 RunJob = Callable[[Snakemake, JobVariables], None]
-
-
-def is_training(rule: Snakemake) -> bool:
-    return bool(rule.output.get("history"))
 
 
 def run_or_reuse(run: RunJob, rule: Snakemake, job: JobVariables) -> None:
@@ -91,29 +84,11 @@ def _reusable_outputs(job: JobVariables) -> Iterator[FormerOutputs]:
     request_path(output).unlink(missing_ok=True)
 
 
-def read_inputs(inputs: Snakemake) -> Iterator[Path]:
-    """Yield the input files on whose content a job's result depends."""
-    for name, files in inputs.items():
-        if name not in UNREAD_INPUTS + DERIVED_INPUTS:
-            yield from map(Path, [files] if isinstance(files, str) else files)
-
-
-def inputs_digest(
-    inputs: Snakemake, params: Snakemake, identify: Callable[[Path], str] = identity
-) -> str:
-    return _with_params(" ".join(map(identify, read_inputs(inputs))), params)
-
-
 def _find_legacy(former: FormerOutputs, job: JobVariables) -> Path | None:
-    """Legacy (0.12): find a version by that release's digest, which depends on files' stamps."""
+    """Legacy (0.12): find a version by that release's digest, if it has one."""
     if not former.recorded(DIGEST):
         return None
-    return former.find(_with_params(content_digest(read_inputs(job["input"])), job["params"]))
-
-
-def _with_params(content: str, params: Snakemake) -> str:
-    values = [value for name, value in params.items() if name not in UNHASHED_PARAMS]
-    return digest_of(f"{content} {values}".encode())
+    return former.find(legacy_digest(job["input"], job["params"]))
 
 
 def _restore(former: FormerOutputs, version: Path, job: JobVariables) -> None:

@@ -45,6 +45,7 @@ from pipelines.runner.explanations import explain, show_results
 from pipelines.runner.failures import Failures
 from pipelines.runner.file_times import recording_times, restore_times
 from pipelines.runner.installation import check_commands
+from pipelines.runner.job_inputs import UNREAD_INPUTS, is_training
 from pipelines.runner.jobs import run_job, single_jobs
 from pipelines.runner.long_jobs import LongJobs
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
@@ -150,7 +151,7 @@ class SnakemakeRun:
         rules = [r for r in self._workflow.rules if r.output and r not in self.earlier_rules]
         for rule in rules:
             run = partial(run_job, environment=self._environment)
-            if reuse.is_training(rule):
+            if is_training(rule):
                 run = partial(reuse.run_training, run)
                 self._reusing_rules.add(rule)
             elif self._rules.name_of(rule) in reuse.REUSABLE_RULES:
@@ -161,7 +162,7 @@ class SnakemakeRun:
         # An unread input or a monitor's file may come and go without changing the result.
         # The hash or the settings file of these jobs covers the list of their other inputs.
         with_optional_inputs = {rule for rule in rules if rule.params.get("monitor")}
-        for name in reuse.UNREAD_INPUTS:
+        for name in UNREAD_INPUTS:
             with_optional_inputs |= {rule for rule in rules if rule.input.get(name)}
         patches.turn_off_trigger("input", with_optional_inputs)
         if not self._is_child and any(forcing.REQUESTS.glob("*")):

@@ -1,0 +1,42 @@
+"""What an expensive job reads, and its digest."""
+
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+from pipelines.io.atomic import digest_of
+from pipelines.io.content import content_digest, identity
+from pipelines.plan.job import Snakemake
+
+# Inputs that only tell Snakemake when to start a job, and that come and go.
+UNREAD_INPUTS = ("download", "stand_in")
+# A training's inputs that its shards determine, or that only its monitor reads.
+DERIVED_INPUTS = ("index", "edge_index", "watched_manifest", "watched_index", "watched_frames")
+# The outputs' folder is named by the settings, and the others don't affect the result.
+UNHASHED_PARAMS = ("settings", "root", "monitor", "torchrun")
+
+
+def is_training(rule: Snakemake) -> bool:
+    return bool(rule.output.get("history"))
+
+
+def read_inputs(inputs: Snakemake) -> Iterator[Path]:
+    """Yield the input files on whose content a job's result depends."""
+    for name, files in inputs.items():
+        if name not in UNREAD_INPUTS + DERIVED_INPUTS:
+            yield from map(Path, [files] if isinstance(files, str) else files)
+
+
+def inputs_digest(
+    inputs: Snakemake, params: Snakemake, identify: Callable[[Path], str] = identity
+) -> str:
+    return _with_params(" ".join(map(identify, read_inputs(inputs))), params)
+
+
+def legacy_digest(inputs: Snakemake, params: Snakemake) -> str:
+    """Return the digest of release 0.12, which depends on the stamps of shards."""
+    return _with_params(content_digest(read_inputs(inputs)), params)
+
+
+def _with_params(content: str, params: Snakemake) -> str:
+    values = [value for name, value in params.items() if name not in UNHASHED_PARAMS]
+    return digest_of(f"{content} {values}".encode())

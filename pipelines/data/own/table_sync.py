@@ -249,8 +249,13 @@ class TableSync:
                 ]
                 self.columns.insert(min(later, default=len(self.columns)), name)
                 for row in (*self.rows.values(), *self.record.rows.values()):
-                    roles = {"train", "unlabelled"} & {*map(row.get, drawn)}
-                    row[name] = row.get(name) or min(roles, default="")
+                    if row.get(name):
+                        continue
+                    roles = [row.get(split) for split in drawn]
+                    if "train" in roles:
+                        row[name] = "train"
+                    else:
+                        row[name] = "unlabelled" if "unlabelled" in roles else ""
 
     def _apply_new_settings(self) -> None:
         """Infer recordings and unedited labels from the folders again, with the new settings."""

@@ -22,9 +22,9 @@ from pipelines.annotations.search_record import SearchRecord
 from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import Skipped, animal_in
 from pipelines.annotations.timed_events import NOTHING, Event
-from pipelines.io.atomic import digest_of, sibling
+from pipelines.io.atomic import sibling
 from pipelines.io.errors import DatasetError, listed
-from pipelines.io.provenance import sampled_digest
+from pipelines.io.file_identity import file_digest, sampled_digest
 from pipelines.video.video_names import matching_names
 
 SIGNATURE = b'{"states": '  # the start of each sidecar
@@ -173,7 +173,7 @@ def completed(
     skipped = {name: why for name, why in content.skipped.items() if name not in active}
     annotations = annotations._replace(skipped=skipped)
     if content.sha256:
-        if content.sha256 != digest_of(path.read_bytes()):
+        if content.sha256 != file_digest(path):
             return _ignoring(origin, annotations, f"{path.name} was edited")
         stored = content.recordings.items()
         observations = [Observation(video, one.events, is_complete=True) for video, one in stored]

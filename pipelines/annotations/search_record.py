@@ -8,7 +8,7 @@ import msgspec
 
 from pipelines.annotations.bouts import NO_CRITERION, BoutCriterion
 from pipelines.annotations.timed_events import Event
-from pipelines.io.atomic import digest_of
+from pipelines.io.file_identity import digest_of
 
 # The record's key in a BORIS project, and its property in ELAN.
 SEARCH_KEY = "motion_find"

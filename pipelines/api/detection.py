@@ -1,7 +1,6 @@
 """`pipelines.find_events` and `motion find`."""
 
 import logging
-import os
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import nullcontext
 from functools import partial
@@ -38,6 +37,7 @@ from pipelines.inference.model import Model, usable
 from pipelines.inference.model_folder import load_model
 from pipelines.inference.search_recording import describe_search
 from pipelines.io.errors import ConfigError, option
+from pipelines.io.file_identity import file_key
 from pipelines.io.unfinished import Unfinished
 from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.observations.independence import SUBJECT, check_column
@@ -151,23 +151,14 @@ def _without_links(videos: Sequence[str]) -> list[str]:
 
     Links with track files of their own stay: cage1.mp4 and cage2.mp4 may be one video of two cages.
     """
-
-    def identity(path: str | Path | None) -> object:
-        if not path or not Path(path).exists():
-            return path
-        status = Path(path).stat()
-        # Some network drives have no inode numbers.
-        inode = status.st_ino or os.path.realpath(path)
-        return status.st_dev, inode, status.st_size, status.st_mtime_ns
-
-    files = {video: identity(video) for video in videos}
+    files = {video: file_key(Path(video)) or video for video in videos}
     if len({*files.values()}) == len(videos):
         return [*videos]
     tracks, first_names = find_track_files(map(Path, videos)), dict[object, str]()
     for video in videos:
         # A track file can cover several recordings, which it identifies by name.
         of_video = tracks.get(Path(video))
-        key = files[video], of_video and (identity(of_video), Path(video).stem)
+        key = files[video], of_video and (file_key(of_video) or of_video, Path(video).stem)
         if (first := first_names.setdefault(key, video)) != video:
             log.warning("%s is the same file as %s, and counts once", video, first)
     return [*first_names.values()]

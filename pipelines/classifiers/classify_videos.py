@@ -17,9 +17,10 @@ from pipelines.data.manifest import ProbedVideo, read_manifest
 from pipelines.data.select_source import read_source
 from pipelines.evaluation.prediction_store import PredictionRow, top1_percent, write_predictions
 from pipelines.features.motion_grid import SHAPE
-from pipelines.io.atomic import digest_of, write_bytes
+from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.features_store import FeatureStore, VideoFeatures, packed, read_features
+from pipelines.io.file_identity import digest_of
 from pipelines.io.scores import score_text
 from pipelines.settings.evaluation import ScoredRole
 from pipelines.settings.training import LabelsConfig, ValidationConfig

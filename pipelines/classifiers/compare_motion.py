@@ -7,7 +7,6 @@ import numpy as np
 from pipelines.classifiers import motion_match
 from pipelines.features.motion_grid import SHAPE
 from pipelines.io.arrays import FloatArray
-from pipelines.io.atomic import digest_of
 from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.io.features_store import (
     CACHES,
@@ -16,6 +15,7 @@ from pipelines.io.features_store import (
     read_features,
     write_features,
 )
+from pipelines.io.file_identity import digest_of
 from pipelines.io.progress import Progress
 
 # Similarities do not depend on labels, so relabelling reuses this cache.

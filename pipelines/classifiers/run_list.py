@@ -6,7 +6,8 @@ Later jobs read these files, but Snakemake compares only this list. It must chan
 from collections.abc import Iterable
 from pathlib import Path
 
-from pipelines.io.atomic import file_digest, write_text
+from pipelines.io.atomic import write_text
+from pipelines.io.file_identity import file_digest
 
 
 def write_run_list(path: Path, predictions: Iterable[str], manifests: Iterable[Path] = ()) -> None:

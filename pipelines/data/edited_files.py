@@ -13,9 +13,10 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.data.listing_cache import TIME_RESOLUTION_SECONDS, Digests, file_state
-from pipelines.io.atomic import file_digest, write_text
+from pipelines.data.listing_cache import Digests
+from pipelines.io.atomic import write_text
 from pipelines.io.errors import ContractError, reading_artifact
+from pipelines.io.file_identity import TIME_RESOLUTION_SECONDS, file_digest, file_state
 from pipelines.io.progress import reported
 from pipelines.video.probed_files import ListedFile, read_probed
 

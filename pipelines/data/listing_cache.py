@@ -7,8 +7,6 @@ invalidate the cache, and never reach a job's settings.
 import hashlib
 import logging
 import os
-import time
-import uuid
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
@@ -21,6 +19,10 @@ import msgspec
 from pipelines.data.listing import Listing
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import PipelineError
+
+# Legacy (0.12): defined here until then.
+from pipelines.io.file_identity import TIME_RESOLUTION_SECONDS as TIME_RESOLUTION_SECONDS
+from pipelines.io.file_identity import file_state
 from pipelines.io.progress import reported
 from pipelines.io.provenance import PACKAGE
 from pipelines.settings.datasets import DatasetOptions
@@ -29,19 +31,10 @@ from pipelines.video.video_files import entries_below
 log = logging.getLogger(__name__)
 
 FOLDER = Path("scratch/listings")
-# FAT has the coarsest file times. Within this interval, a second edit may leave them unchanged.
-TIME_RESOLUTION_SECONDS = 2.0
 # Listing this many files takes seconds.
 MANY_FILES = 50_000
 
 Content = TypeVar("Content")
-
-
-def file_state(status: os.stat_result) -> str:
-    """Return a text that changes with the file. For a file just written, it is never the same."""
-    if abs(time.time() - status.st_mtime) < TIME_RESOLUTION_SECONDS:
-        return uuid.uuid4().hex
-    return f"{status.st_size} {status.st_mtime_ns} {status.st_ctime_ns}"
 
 
 def cached_listing(

@@ -15,11 +15,11 @@ from typing import NamedTuple
 import msgspec
 
 from pipelines.data.build_manifest import JoinArguments, join_files
-from pipelines.data.listing_cache import Digests, file_state
+from pipelines.data.listing_cache import Digests
 from pipelines.data.manifest import Video, shard_of, write_manifest
 from pipelines.io.command import log, run
+from pipelines.io.file_identity import file_state, sampled_digest
 from pipelines.io.progress import reported
-from pipelines.io.provenance import sampled_digest
 from pipelines.video.frame_folders import fingerprint, fingerprinted
 from pipelines.video.probed_files import ListedFile, read_list
 
@@ -89,8 +89,9 @@ def _listed_files(
     files = []
     for video, size, state in reported(inspected, f"{label}: hashing"):
         digest = ""
+        is_frame_folder = size is None and state != ""  # A missing video has no state.
         with suppress(OSError):
-            if size is None and state:
+            if is_frame_folder:
                 digest = digests.get(root, video.path, state, fingerprint)
             elif size and size_counts[size] > 1:
                 digest = digests.get(root, video.path, state, sampled_digest)

@@ -9,8 +9,8 @@ from pathlib import Path
 from pipelines.clips.clip_dataset import ViewDataset
 from pipelines.data.labelled_videos import read_labelled_videos, scored_videos
 from pipelines.evaluation.prediction_store import PredictionRow, top1_percent, write_predictions
-from pipelines.io.atomic import file_digest
 from pipelines.io.command import log, run
+from pipelines.io.file_identity import file_digest
 from pipelines.io.progress import counted
 from pipelines.io.scores import score_text
 from pipelines.models.heads import score_video

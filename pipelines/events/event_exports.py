@@ -12,9 +12,10 @@ from pipelines.annotations.observed_file import describe_observed, observed_path
 from pipelines.annotations.timed_events import seconds_text
 from pipelines.classifiers.calibration import stated_percent
 from pipelines.events.detections import Detections, rounded
-from pipelines.io.atomic import check_closed, digest_of, sibling, write_bytes
+from pipelines.io.atomic import check_closed, sibling, write_bytes
 from pipelines.io.csv_rows import csv_bytes
 from pipelines.io.errors import PipelineError, option
+from pipelines.io.file_identity import digest_of
 from pipelines.io.system import command_line, escaped_name, slashed
 from pipelines.io.written_files import origin_of
 from pipelines.tracks.recording_times import recording_times

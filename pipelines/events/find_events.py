@@ -37,10 +37,11 @@ from pipelines.features.step_store import Digests, StoredSteps
 from pipelines.features.step_supply import StepSupply
 from pipelines.features.track_review import TrackReview, review_tracks
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError, listed
+from pipelines.io.file_identity import size_and_time
 from pipelines.io.progress import Progress
 from pipelines.io.system import interruptible
 from pipelines.io.threads import num_processors, on_a_core
-from pipelines.io.unfinished import Unfinished, size_and_time
+from pipelines.io.unfinished import Unfinished
 from pipelines.tracks.crops import required_tracks
 from pipelines.tracks.recording_times import read_timeline
 from pipelines.tracks.track_files import find_track_files

@@ -7,7 +7,7 @@ from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 from pipelines.features.appearance import AppearanceEncoder, read_encoder
 from pipelines.io.command import run
 from pipelines.io.features_store import CACHES
-from pipelines.io.provenance import sampled_digest
+from pipelines.io.file_identity import sampled_digest
 from pipelines.video.probed_files import read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 

@@ -1,9 +1,9 @@
 """Command: extract a frozen encoder's features of one shard's videos."""
 
 from pipelines.features.frozen_encoder import FrozenEncoder
-from pipelines.io.atomic import digest_of
 from pipelines.io.command import run
 from pipelines.io.features_store import CACHES
+from pipelines.io.file_identity import digest_of
 from pipelines.models.device import device
 from pipelines.models.encoder_files import EncoderInput, local_digests
 from pipelines.settings.sections import canonical

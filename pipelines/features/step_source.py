@@ -13,9 +13,9 @@ import msgspec
 from pipelines.data.own.recording_tracks import own_tracks_digest
 from pipelines.features.keypoint_features import MAX_KEYPOINTS
 from pipelines.features.step_settings import StepSettings
-from pipelines.io.atomic import digest_of
 from pipelines.io.errors import DatasetError, UnreadableVideoError, raise_machine_error
-from pipelines.io.provenance import results_version, sampled_digest
+from pipelines.io.file_identity import digest_of, sampled_digest
+from pipelines.io.provenance import results_version
 from pipelines.models.encoder_files import local_digests
 from pipelines.settings.values import LooksPrecision
 from pipelines.tracks.keypoint_survey import survey_keypoints

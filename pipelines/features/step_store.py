@@ -20,6 +20,7 @@ from pipelines.features.step_source import COMMAND, StepSource, video_digest
 from pipelines.features.video_network_inputs import RECORD
 from pipelines.io import hdf5
 from pipelines.io.errors import ContractError, UnreadableVideoError, check_still_there, remedy
+from pipelines.io.file_identity import change_times, file_digest, header_digest
 from pipelines.tracks.track_files import files_of
 
 ARTIFACT = "step features"
@@ -28,8 +29,6 @@ VERSION = 1
 _CHUNK_STEPS = 300
 # Training reads the video network's inputs in short random intervals.
 _NETWORK_CHUNK_STEPS = 16
-# The header of an MP4 file has about this size for an hour or two of video.
-_HEADER_BYTES = 4 * 2**20
 
 
 class StepsLayout:
@@ -68,7 +67,7 @@ class Digests(NamedTuple):
         return cls(
             hash_tracks(Path(source.tracks), Path(source.video)) if source.tracks else "",
             weights.hexdigest() if encoder else "",
-            _hash_header(Path(source.video)),
+            header_digest(Path(source.video)),
         )
 
 
@@ -77,19 +76,8 @@ def hash_tracks(tracks: Path, video: Path) -> str:
     check_still_there(tracks)
     digest = hashlib.sha256()
     for path in files_of(tracks, video):
-        with path.open("rb") as file:
-            digest.update(hashlib.file_digest(file, "sha256").digest())
+        digest.update(bytes.fromhex(file_digest(path)))
     return boxes_digest(tracks, video) or digest.hexdigest()
-
-
-def _hash_header(video: Path) -> str:
-    """Hash both ends of a video, one of which has its header. Editing that may keep the size."""
-    with suppress(OSError), video.open("rb") as file:  # Its reader reports a missing video.
-        digest = hashlib.sha256(file.read(_HEADER_BYTES))
-        file.seek(max(file.tell(), video.stat().st_size - _HEADER_BYTES))
-        digest.update(file.read())
-        return digest.hexdigest()
-    return ""
 
 
 def write_part(
@@ -102,7 +90,7 @@ def write_part(
     video: Path | None = None,
 ) -> None:
     """Write feature blocks (subjects, T), holding one at a time, or the problem of a `video`."""
-    state = f"{_modified(video)} {_full_digest(video)}" if video else ""
+    state = f"{change_times(video)} {_full_digest(video)}" if video else ""
     with hdf5.create(path, ARTIFACT, VERSION, stamp, is_buffered=False) as target:
         for name, text in {"problem": problem, "video_state": state, **digests._asdict()}.items():
             target.attrs[name] = hdf5.fixed_length_text(text)
@@ -158,19 +146,13 @@ def is_worth_retrying(path: Path, source: StepSource) -> bool:
         if not (state := hdf5.read_text(part.attrs.get("video_state"))):  # Legacy (0.4, 0.5)
             return problem.startswith("empty") and source.seconds > 0
     modified, _, digest = state.partition(" ")
-    return modified != _modified(video) and digest != _full_digest(video)
-
-
-def _modified(video: Path) -> str:
-    # A copy may keep its modification time, but not the time of its last status change.
-    return f"{video.stat().st_mtime_ns}/{video.stat().st_ctime_ns}" if video.exists() else ""
+    return modified != change_times(video) and digest != _full_digest(video)
 
 
 def _full_digest(video: Path) -> str:
     if not video.is_file():
         return video_digest(video) if video.exists() else ""
-    with video.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
+    return file_digest(video)
 
 
 def _has_digests(source: h5py.File, digests: Digests) -> bool:

@@ -27,8 +27,8 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
-from pipelines.io.atomic import digest_of
 from pipelines.io.errors import ConfigError, ContractError
+from pipelines.io.file_identity import file_digest
 from pipelines.models.memory import inference_batch_size
 from pipelines.models.weights import read_state_of
 from pipelines.settings.motion import RaftParameters
@@ -147,7 +147,7 @@ def load_weights(module: nn.Module, variant: str, path: str | None) -> str:
             f"checkpoint's variant, or {_REMEDY}"
         ) from error
     licence = _LICENCES["local" if path else "ptlflow"]
-    digest = digest_of(file.read_bytes())
+    digest = file_digest(file)
     return json.dumps({"licence": licence, "name": file.name, "sha256": digest})
 
 

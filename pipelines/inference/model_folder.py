@@ -5,7 +5,6 @@
 - `README.md`: the model card, with training data, accuracy, usage and this package's version.
 """
 
-import hashlib
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -20,9 +19,10 @@ from pipelines.inference.model import DIGEST_LENGTH, Model, ModelConfig
 from pipelines.inference.paths import MODEL_CONFIG, check_model
 from pipelines.inference.student_member import StudentMember
 from pipelines.io.arrays import Arrays
-from pipelines.io.atomic import digest_of, write_bytes
+from pipelines.io.atomic import write_bytes
 from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError, ContractError
+from pipelines.io.file_identity import digest_of, file_digest
 from pipelines.io.provenance import WRITTEN_BY, written_by
 from pipelines.io.written_files import check_output
 
@@ -176,8 +176,7 @@ def _read(folder: Path) -> tuple[ModelConfig, dict[str, NDArray[Any]]]:
             "export the model again"
         ) from error
     try:
-        with (folder / WEIGHTS).open("rb") as file:
-            digest = hashlib.file_digest(file, "sha256").hexdigest()
+        digest = file_digest(folder / WEIGHTS)
     except FileNotFoundError as error:
         raise ContractError(f"{folder}: {WEIGHTS} is missing; copy the whole folder") from error
     if digest != config.weights_sha256:

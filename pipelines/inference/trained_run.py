@@ -43,8 +43,8 @@ from pipelines.inference.methods_paragraph import describe_classifier
 from pipelines.inference.model import MemberConfig
 from pipelines.inference.paths import predictions_of
 from pipelines.io.arrays import Arrays, below
-from pipelines.io.atomic import file_digest
 from pipelines.io.errors import ConfigError
+from pipelines.io.file_identity import file_digest
 from pipelines.io.parquet import read_stamp
 from pipelines.io.scores import score_text
 from pipelines.models.encoder_files import EncoderInput, architecture, licence, weights_digest

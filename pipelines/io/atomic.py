@@ -2,7 +2,6 @@
 
 import codecs
 import errno
-import hashlib
 import os
 import threading
 import time
@@ -13,6 +12,10 @@ from typing import IO, TypeVar
 
 from pipelines.io import system
 from pipelines.io.errors import DatasetError, PipelineError, error_number
+from pipelines.io.file_identity import digest_if_present, digest_of
+
+# Legacy (0.12): defined here until then.
+from pipelines.io.file_identity import file_digest as file_digest
 
 _CAUSES = {
     errno.ENAMETOOLONG: "the name is too long; choose a shorter one",
@@ -38,7 +41,7 @@ def short_name(name: str, limit: int = LONGEST_NAME) -> str:
     """Shorten a file name of over `limit` bytes by replacing its middle with a hash."""
     if len(os.fsencode(name)) <= limit:
         return name
-    marker = f"~{hashlib.sha256(os.fsencode(name)).hexdigest()[:8]}~"
+    marker = f"~{digest_of(os.fsencode(name))[:8]}~"
     start, end = name[: len(name) // 2], name[len(name) // 2 :]
     while len(os.fsencode(start + marker + end)) > limit:
         start, end = start[:-1], end[1:]
@@ -207,15 +210,6 @@ def update_file(path: Path, update: Callable[[], Result]) -> Result:
     raise PipelineError(f"{path} keeps changing; save it once, and run the same command again")
 
 
-def digest_of(content: bytes) -> str:
-    return hashlib.sha256(content).hexdigest()
-
-
-def file_digest(path: Path) -> str:
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
-
-
 def check_unedited(path: Path, digest: str) -> None:
     """Check just before writing that a file still has `digest`, which is "" for a missing file.
 
@@ -224,7 +218,7 @@ def check_unedited(path: Path, digest: str) -> None:
         DatasetError: If it is open in LibreOffice, which would overwrite the changes.
     """
     check_closed(path)
-    if digest != (digest_of(path.read_bytes()) if path.exists() else ""):
+    if digest != digest_if_present(path):
         raise EditedMeanwhileError
     marker = path.with_name(f".~lock.{path.name}#")
     if marker.exists():

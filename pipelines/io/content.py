@@ -4,12 +4,11 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
-from pipelines.io.atomic import digest_of, file_digest
 from pipelines.io.errors import ContractError
+from pipelines.io.file_identity import digest_of, file_digest, sampled_digest
 from pipelines.io.forcing import SHARD_PATTERN, is_shard, shard_tokens
 from pipelines.io.former_outputs import INPUTS, digest_path
 from pipelines.io.parquet import table_digest
-from pipelines.io.provenance import sampled_digest
 
 
 def content_digest(paths: Iterable[Path]) -> str:

@@ -15,8 +15,9 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.io.atomic import decoded, digest_of, encoding_of, write_bytes
+from pipelines.io.atomic import decoded, encoding_of, write_bytes
 from pipelines.io.errors import DatasetError, PipelineError, did_you_mean
+from pipelines.io.file_identity import digest_of
 
 TABLE_ENDINGS = frozenset({".csv", ".tsv", ".txt"})
 # Spreadsheets use semicolons in locales with a decimal comma, and tabs for copied cells.

@@ -9,7 +9,8 @@ from typing import Any
 
 import msgspec
 
-from pipelines.io.atomic import digest_of, write_bytes
+from pipelines.io.atomic import write_bytes
+from pipelines.io.file_identity import digest_of
 
 FOLDER = Path("benchmarks/speeds")
 

@@ -13,7 +13,8 @@ import uuid
 from collections.abc import Iterable
 from pathlib import Path
 
-from pipelines.io.atomic import digest_of, write_text
+from pipelines.io.atomic import write_text
+from pipelines.io.file_identity import digest_of
 from pipelines.io.former_outputs import RESULTS
 
 REQUESTS, TOKENS = RESULTS / "settings/forced_jobs", RESULTS / "settings/forced_shards"

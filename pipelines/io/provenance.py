@@ -1,16 +1,18 @@
 """Provenance embedded in artifacts: code version, settings, inputs and library versions."""
 
 import functools
-import hashlib
 import importlib.metadata
 import json
-import os
 import re
 import sys
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypedDict
 
+# Legacy (0.12): defined here until then.
+from pipelines.io.file_identity import NUM_SAMPLES as NUM_SAMPLES
+from pipelines.io.file_identity import SAMPLE_BYTES as SAMPLE_BYTES
+from pipelines.io.file_identity import sampled_digest as sampled_digest
 from pipelines.io.version import __version__, read_commit
 from pipelines.moved import names_today
 
@@ -71,8 +73,6 @@ def results_version(command: str) -> str:
     return f"{name} {version[1] if version else 1}"
 
 
-# `sampled_digest` spreads its samples evenly from the first to the last byte of a file.
-NUM_SAMPLES, SAMPLE_BYTES = 64, 512
 LIBRARIES = (
     "torch",
     "torchvision",
@@ -108,17 +108,6 @@ def code_version() -> str:
 def written_by() -> str:
     """Return the last line of model cards and reports."""
     return f"{WRITTEN_BY} {code_version()}."
-
-
-def sampled_digest(path: Path) -> str:
-    """Hash a file's size and samples of its content; planning cannot read large files whole."""
-    with path.open("rb") as file:
-        last = max(0, file.seek(0, os.SEEK_END) - SAMPLE_BYTES)
-        digest = hashlib.sha256(str(last).encode())
-        for number in range(NUM_SAMPLES):
-            file.seek(last * number // (NUM_SAMPLES - 1))
-            digest.update(file.read(SAMPLE_BYTES))
-    return digest.hexdigest()[:16]
 
 
 @functools.cache

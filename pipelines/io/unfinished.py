@@ -2,7 +2,6 @@
 
 import json
 import logging
-import os
 from base64 import b64decode
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
@@ -15,6 +14,7 @@ import numpy as np
 
 from pipelines.io.atomic import open_to_append, sibling
 from pipelines.io.errors import PipelineError
+from pipelines.io.file_identity import size_and_time
 from pipelines.io.system import lock
 
 log = logging.getLogger("pipelines")
@@ -93,10 +93,3 @@ class Unfinished(Generic[Result]):
 
     def _state(self, video: str) -> str | list[int]:
         return self._states.get(video) or size_and_time(video)
-
-
-def size_and_time(video: str) -> list[int]:
-    with suppress(OSError):
-        status = os.stat(video)  # noqa: PTH116
-        return [status.st_size, status.st_mtime_ns]
-    return []

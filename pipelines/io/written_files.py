@@ -10,8 +10,9 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
-from pipelines.io.atomic import atomic_path, check_closed, digest_of, sibling
+from pipelines.io.atomic import atomic_path, check_closed, sibling
 from pipelines.io.errors import ConfigError, PipelineError, raise_machine_error
+from pipelines.io.file_identity import digest_of, file_digest
 
 RECORDS = ".motion"
 
@@ -24,7 +25,7 @@ def origin_of(path: Path) -> dict[str, Any] | None:
     """Return what `write_files` recorded about a file; None if it has changed or has no record."""
     with suppress(FileNotFoundError, IsADirectoryError, ValueError, KeyError, TypeError):
         record = json.loads(_record_path(path).read_bytes())
-        if record["sha256"] == digest_of(path.read_bytes()):
+        if record["sha256"] == file_digest(path):
             return dict(record["origin"])
     return None
 

@@ -7,8 +7,9 @@ from functools import partial
 from werkzeug.wrappers import Response
 
 from pipelines.annotations.observed_file import digest_recording, observed_path
-from pipelines.io.atomic import digest_of, update_file, write_bytes
+from pipelines.io.atomic import update_file, write_bytes
 from pipelines.io.errors import PipelineError
+from pipelines.io.file_identity import digest_of
 from pipelines.labelling.local_server import Handler
 from pipelines.labelling.playlist import Playlist, PlaylistItem
 from pipelines.studies.earlier_reviews import ReviewedRecording

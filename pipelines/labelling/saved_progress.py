@@ -11,8 +11,9 @@ import msgspec
 from pipelines.annotations.observed_file import digest_recording
 from pipelines.annotations.search_record import digest_events
 from pipelines.annotations.timed_events import NOTHING
-from pipelines.io.atomic import digest_of, write_bytes
+from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import MachineError
+from pipelines.io.file_identity import digest_of
 from pipelines.io.system import relative
 from pipelines.labelling.playlist import PlaylistItem
 

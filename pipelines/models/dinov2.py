@@ -11,8 +11,9 @@ import platformdirs
 from numpy.typing import NDArray
 
 from pipelines.io.arrays import FloatArray
-from pipelines.io.atomic import digest_of, write_bytes
+from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import PipelineError
+from pipelines.io.file_identity import digest_of
 from pipelines.io.provenance import NAME
 from pipelines.models import dinov2_graph
 from pipelines.models.dinov2_graph import INPUT, INVERSE_ROTATION, PARAMETERS, Weights, build_graph

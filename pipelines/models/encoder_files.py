@@ -8,9 +8,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pipelines.io.atomic import digest_of, file_digest
 from pipelines.io.errors import ConfigError, did_you_mean
-from pipelines.io.provenance import sampled_digest
+from pipelines.io.file_identity import digest_of, file_digest, sampled_digest
 from pipelines.models.hub import (
     NAME_PATTERN,
     fetched,

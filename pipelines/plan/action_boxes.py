@@ -6,8 +6,9 @@ from functools import cache
 from pathlib import Path
 
 from pipelines.data import ava, catalog
-from pipelines.data.listing_cache import Digests, file_state, read_cache, write_cache
+from pipelines.data.listing_cache import Digests, read_cache, write_cache
 from pipelines.io.errors import DatasetError, UnreadableVideoError, listed
+from pipelines.io.file_identity import file_state
 from pipelines.plan.datasets import blaming
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import SETTINGS, Stage

@@ -20,7 +20,7 @@ from pipelines.data.class_subsets import excluded_classes, subset_advice
 from pipelines.data.edited_files import find_edits, mark_edited, read_edits, write_edits
 from pipelines.data.labelled_videos import group_subset, groups_by_class, within_budget
 from pipelines.data.listing import Adapter, Listing
-from pipelines.data.listing_cache import file_state, read_cache, write_cache
+from pipelines.data.listing_cache import read_cache, write_cache
 from pipelines.data.manifest import ROLES, shard_of
 from pipelines.data.own.csv_adapter import annotated
 from pipelines.data.own.random_splits import update_annotations
@@ -30,6 +30,7 @@ from pipelines.data.own.scene_groups import lack_groups
 from pipelines.data.select_split import encode_list, shard_files, split_videos
 from pipelines.data.splits import hold_out, percent_of, source_split, videos_in_role
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed, not_among
+from pipelines.io.file_identity import file_state
 from pipelines.io.progress import reported
 from pipelines.io.provenance import code_version
 from pipelines.plan.stage import scratch_file

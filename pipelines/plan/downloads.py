@@ -9,7 +9,7 @@ from pathlib import Path
 
 from snakemake.io import ancient
 
-from pipelines.io.atomic import digest_of
+from pipelines.io.file_identity import digest_of
 from pipelines.models.hub import NAME_PATTERN
 from pipelines.plan.flow import flow_of_edges
 from pipelines.plan.job import Job

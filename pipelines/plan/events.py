@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.data.listing_cache import file_state, read_cache, write_cache
+from pipelines.data.listing_cache import read_cache, write_cache
 from pipelines.data.own.recordings import (
     Recording,
     check_testable,
@@ -23,6 +23,7 @@ from pipelines.features.track_use import describe_track_use
 from pipelines.inference.paths import video_paths
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, not_among
+from pipelines.io.file_identity import file_state
 from pipelines.io.provenance import results_version
 from pipelines.observations.dataset_columns import check_dataset_column, list_extra_cells
 from pipelines.observations.independence import GROUP, SUBJECT

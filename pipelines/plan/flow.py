@@ -6,7 +6,7 @@ from functools import cache
 from pathlib import Path
 
 from pipelines.io.errors import ConfigError
-from pipelines.plan.plan import Plan, file_digest
+from pipelines.plan.plan import Plan, planned_digest
 from pipelines.plan.stage import Stage, addressed
 from pipelines.plan.storage import codec_of, with_codec
 from pipelines.plan.video import decode_frames, flow_size, frames_for
@@ -94,7 +94,7 @@ def gpus_for_edges(plan: Plan, stage: str) -> int:
 def weights_digest(plan: Plan, preset: str, *methods: str) -> str:
     """Return the digest of user-supplied flow weights, or "" if there are none."""
     keys = [FLOW_METHODS[method].weights for method in methods if method in FLOW_NETWORKS]
-    return "".join(map(file_digest, filter(None, (plan.setting(preset, key) for key in keys))))
+    return "".join(map(planned_digest, filter(None, (plan.setting(preset, key) for key in keys))))
 
 
 def clip_stores(

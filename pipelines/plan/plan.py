@@ -6,7 +6,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Protocol
 
-from pipelines.io.atomic import digest_of
+from pipelines.io.file_identity import digest_if_present, digest_of
 from pipelines.io.system import relative
 from pipelines.plan.datasets import Datasets
 from pipelines.plan.job import Job
@@ -163,6 +163,9 @@ class Plan:
 
 
 @cache
-def file_digest(path: str) -> str:
+def planned_digest(path: str) -> str:
     """Return a file's SHA-256, or "missing": the command itself reports a missing file."""
-    return digest_of(Path(path).read_bytes()) if Path(path).is_file() else "missing"
+    return digest_if_present(Path(path)) or "missing"
+
+
+file_digest = planned_digest  # Legacy (0.12)

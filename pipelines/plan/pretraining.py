@@ -3,15 +3,15 @@
 import os
 from pathlib import Path
 
-from pipelines.io.atomic import digest_of
 from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError, check_one_of
+from pipelines.io.file_identity import digest_of
 from pipelines.models.encoder_files import check_name, local_digests
 from pipelines.plan.flow import clip_stores
 from pipelines.plan.kept_checkpoints import adopt_checkpoint
 from pipelines.plan.monitor import configured_monitor, with_legacy_monitor
 from pipelines.plan.networks import R50_BY_LAYOUT, network_stage
-from pipelines.plan.plan import Plan, file_digest
+from pipelines.plan.plan import Plan, planned_digest
 from pipelines.plan.stage import Stage, addressed
 from pipelines.plan.trajectories import cluster_vectors, vectors_of
 from pipelines.settings.sections import Section, as_given, canonical
@@ -109,7 +109,7 @@ def import_weights(plan: Plan, preset: str, weights: str) -> Stage:
         raise ConfigError(
             f"{place}.{weights}.path: {path}: no such file; put the published file there"
         )
-    stage = Stage(settings | {"weights": path}, content=file_digest(path))
+    stage = Stage(settings | {"weights": path}, content=planned_digest(path))
     if layout == "ours":
         adopt_checkpoint(plan, preset, stage)
     return stage

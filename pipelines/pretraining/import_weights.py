@@ -4,7 +4,6 @@ The output is a model file like those of the pretraining commands, so any traini
 from it. Checkpoint keys outside the backbone are skipped, logged and listed in the model's notes.
 """
 
-import hashlib
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -15,6 +14,7 @@ from torch.nn import functional
 
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import ConfigError, ContractError, listed
+from pipelines.io.file_identity import file_digest
 from pipelines.models.backbones import NUM_CHANNELS, Backbone
 from pipelines.models.encoder_files import licence
 from pipelines.models.factorised import S3D_STAGES
@@ -366,9 +366,7 @@ def load_file(backbone: Backbone, name: str, layout: str, path: Path) -> dict[st
         skipped = load_weights(backbone, name, state, layout)
     except ContractError as error:
         raise ContractError(f"{path}: {error}") from error
-    with path.open("rb") as file:
-        checksum = hashlib.file_digest(file, "sha256").hexdigest()
-    return {"file_sha256": checksum, "skipped": ", ".join(skipped)}
+    return {"file_sha256": file_digest(path), "skipped": ", ".join(skipped)}
 
 
 def _check_stride(name: str, layout: str, path: Path, state: Mapping[str, torch.Tensor]) -> None:

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from pipelines.io.atomic import digest_of
 from pipelines.io.content import content_digest, identity
+from pipelines.io.file_identity import digest_of
 from pipelines.plan.job import Snakemake
 
 # Inputs that only tell Snakemake when to start a job, and that come and go.

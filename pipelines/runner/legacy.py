@@ -22,8 +22,9 @@ import yaml
 from snakemake.exceptions import IncompleteCheckpointException
 
 from pipelines.classifiers.run_list import write_run_list
-from pipelines.io.atomic import digest_of, write_text
+from pipelines.io.atomic import write_text
 from pipelines.io.errors import PipelineError
+from pipelines.io.file_identity import digest_of, file_digest
 from pipelines.io.link_result import link
 from pipelines.io.parquet import read_stamp
 from pipelines.plan.job import Job
@@ -242,7 +243,7 @@ class Adoption:
                 and self._times.get(str(path.resolve()), path.stat().st_mtime_ns) > oldest
             ):
                 checksum = (record.get("input_checksums") or {}).get(name)
-                if not checksum or checksum != f"sha256:{digest_of(path.read_bytes())}":
+                if not checksum or checksum != f"sha256:{file_digest(path)}":
                     return False
         return True
 

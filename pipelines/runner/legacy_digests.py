@@ -11,8 +11,9 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-from pipelines.io.atomic import file_digest, write_text
+from pipelines.io.atomic import write_text
 from pipelines.io.content import identity
+from pipelines.io.file_identity import file_digest
 from pipelines.io.forcing import is_shard, shard_tokens
 from pipelines.io.former_outputs import INPUTS, RESULTS, digest_path
 from pipelines.plan.job import Snakemake

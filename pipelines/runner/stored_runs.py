@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 from pipelines.evaluation.metrics import recall_percent
 from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
-from pipelines.io.atomic import digest_of
 from pipelines.io.errors import ConfigError, ContractError, check_one_of
+from pipelines.io.file_identity import digest_of
 from pipelines.plan.evaluation import FOLDER
 from pipelines.plan.key_names import config_key, stages_behind
 from pipelines.plan.stage import ADDRESS, CODE_FOLDER, Stage, Stages, hashed_settings

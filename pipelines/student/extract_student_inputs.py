@@ -10,7 +10,7 @@ from pipelines.inference.student_member import NUM_PAIRS, read_pairs
 from pipelines.io.command import Output, run
 from pipelines.io.errors import ConfigError
 from pipelines.io.features_store import CACHES
-from pipelines.io.provenance import sampled_digest
+from pipelines.io.file_identity import sampled_digest
 from pipelines.models.image_network import ImageNetwork
 from pipelines.student.network import appearance_features, motion_maps
 from pipelines.video.probed_files import read_probed

@@ -24,9 +24,10 @@ from pipelines.annotations.review_table import (
 from pipelines.annotations.time_cells import decimal_mark
 from pipelines.annotations.timed_events import NOTHING, Event, checked, seconds_text
 from pipelines.annotations.variable_columns import is_missing_value, read_variable_columns
-from pipelines.io.atomic import check_unedited, digest_of, update_file, write_bytes
+from pipelines.io.atomic import check_unedited, update_file, write_bytes
 from pipelines.io.csv_rows import CsvRow, Form, Table, csv_bytes, read_table
 from pipelines.io.errors import DatasetError, listed
+from pipelines.io.file_identity import digest_if_present, digest_of
 from pipelines.io.system import absolute, relative
 from pipelines.studies.study_videos import VideoMatcher, is_same_entry
 from pipelines.video.video_files import path_cell
@@ -219,7 +220,7 @@ class EventTable:
         return relative(video, self.path.parent if is_below_table else self._root)
 
     def _refresh(self) -> None:
-        digest = digest_of(self.path.read_bytes()) if self.path.exists() else ""
+        digest = digest_if_present(self.path)
         if digest == self._digest:
             return
         self._table = table = read_editable(self.path)

@@ -34,8 +34,8 @@ from pipelines.annotations.review_table import (
 )
 from pipelines.annotations.search_record import digest_events
 from pipelines.annotations.timed_events import NOTHING, Event
-from pipelines.io.atomic import digest_of
 from pipelines.io.errors import ConfigError, PipelineError, listed
+from pipelines.io.file_identity import digest_of, file_digest
 from pipelines.io.system import command_line
 from pipelines.studies.corrections import Corrections
 from pipelines.studies.event_labels import read_editable, read_rows
@@ -131,7 +131,7 @@ class SearchTable:
         """Return the reviews that this one continues, and whether each is unedited since."""
         digests = {self.path.parent / name: digest for name, digest in self.sidecar.earlier.items()}
         return {
-            path: not path.is_file() or digest_of(path.read_bytes()) == digest
+            path: not path.is_file() or file_digest(path) == digest
             for path, digest in digests.items()
             if path.resolve() != self.path.resolve()
         }
@@ -308,12 +308,7 @@ def report_edits(review: SearchTable) -> Iterator[str]:
 
     for name, digest in review.sidecar.earlier.items():
         path = review.path.parent / name
-        if (
-            digest
-            and path != review.path
-            and path.is_file()
-            and digest_of(path.read_bytes()) != digest
-        ):
+        if digest and path != review.path and path.is_file() and file_digest(path) != digest:
             yield f"{path} was edited after {review.path} took it over, which lacks those edits"
 
 

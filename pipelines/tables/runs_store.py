@@ -10,7 +10,7 @@ import pandas as pd
 from pipelines.action_boxes.detection_store import read_detections
 from pipelines.evaluation.metrics import Repeat
 from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
-from pipelines.io.atomic import digest_of
+from pipelines.io.file_identity import digest_if_present
 from pipelines.io.parquet import Int64, read_stamp, schema_of
 
 DETECTIONS = "detections.parquet"
@@ -56,10 +56,7 @@ def measure(run: RunConfig, retrieved: str = "") -> dict[str, Any]:
     return {
         **msgspec.structs.asdict(run),
         **files,
-        **{
-            f"{name}_sha256": digest_of(Path(file).read_bytes()) if Path(file).is_file() else ""
-            for name, file in files.items()
-        },
+        **{f"{name}_sha256": digest_if_present(Path(file)) for name, file in files.items()},
         "top1": top1,
         "num_videos": table["video_id"].nunique(),
         "git": read_stamp(path).get("git", ""),

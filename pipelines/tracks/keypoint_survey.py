@@ -13,6 +13,7 @@ import numpy as np
 
 from pipelines.io.arrays import BoolArray, FloatArray
 from pipelines.io.errors import DatasetError
+from pipelines.io.file_identity import file_key
 from pipelines.tracks.jitter import UNKNOWN_JITTER, estimate_jitter
 from pipelines.tracks.keypoints import (
     Skeleton,
@@ -174,9 +175,8 @@ def median_distances(points: FloatArray) -> FloatArray:
 
 def survey_keypoints(path: Path, video: Path) -> Survey:
     """Sample all keypoints of a recording's tracks; cached until the file changes."""
-    header, status = read_tracks(path, video, 1), path.stat()
-    state = status.st_mtime_ns, status.st_size, status.st_ino
-    if survey := _sample(path, video, header.skeleton, header.alignment, (Path.cwd(), *state)):
+    header, state = read_tracks(path, video, 1), (Path.cwd(), file_key(path))
+    if survey := _sample(path, video, header.skeleton, header.alignment, state):
         return survey
     shape = len(header.subjects), 0, len(header.skeleton.names), header.skeleton.num_axes
     return Survey(header, np.zeros(shape, np.float32))

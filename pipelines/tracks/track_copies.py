@@ -10,6 +10,7 @@ import numpy as np
 
 from pipelines.io.arrays import FloatArray
 from pipelines.io.errors import DatasetError
+from pipelines.io.file_identity import file_key
 from pipelines.tracks.keypoints import allowing_all_nan
 from pipelines.tracks.track_reading import read_tracks
 from pipelines.tracks.tracks import TrackHeader
@@ -108,12 +109,11 @@ def _distances(first: Path, second: Path) -> tuple[float, float, float]:
 
 
 def _read_trajectory(file: Path) -> _Trajectory | None:
-    status = file.stat()
-    return _read_cached(file.absolute(), status.st_mtime_ns, status.st_size)
+    return _read_cached(file.absolute(), file_key(file))
 
 
 @lru_cache(maxsize=4096)
-def _read_cached(file: Path, *_state: int) -> _Trajectory | None:
+def _read_cached(file: Path, _state: object) -> _Trajectory | None:
     with suppress(DatasetError), allowing_all_nan():
         for max_rows in (NUM_ROWS, None):
             tracks = read_tracks(file, file, max_rows)

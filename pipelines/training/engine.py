@@ -23,9 +23,10 @@ from torch.nn.modules.batchnorm import _BatchNorm
 from torch.optim import Optimizer
 from torch.utils.data import default_collate
 
-from pipelines.io.atomic import digest_of, write_bytes
+from pipelines.io.atomic import write_bytes
 from pipelines.io.dead_workers import is_dead_worker
 from pipelines.io.errors import PipelineError, raise_machine_error
+from pipelines.io.file_identity import digest_of, size_and_time
 from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED, Progress
 from pipelines.models.device import arithmetic, is_compilation_enabled, uncompiled
 from pipelines.models.recomputation import preserved_statistics
@@ -73,8 +74,7 @@ class CheckpointFolder:
         text = without_former_values(text) + identity.get("own_code", "")
         by_content = root / digest_of(f"{text}{content}".encode())[:16]
         for path in inputs:
-            status = path.stat()
-            text += f"{path}:{status.st_size}:{status.st_mtime_ns};"
+            text += ":".join(map(str, [path, *size_and_time(path)])) + ";"
         self.folder = root / digest_of(text.encode())[:16]
         if content:
             with suppress(OSError):  # Legacy (0.11): all checkpoints were named by mtimes.

@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from pipelines.io.atomic import digest_of
 from pipelines.io.content import content_digest
+from pipelines.io.file_identity import digest_of
 from pipelines.io.forcing import folder_tokens
 from pipelines.training.clip_sources import ClipArguments
 from pipelines.video.decoded_content import read_video_contents

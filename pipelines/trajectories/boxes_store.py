@@ -14,8 +14,8 @@ import numpy as np
 import pandas as pd
 
 from pipelines.io.arrays import FloatArray
-from pipelines.io.atomic import file_digest
 from pipelines.io.errors import ConfigError, ContractError
+from pipelines.io.file_identity import file_digest
 from pipelines.io.large_tables import read_in_chunks
 from pipelines.io.parquet import Float32, Int64, read_table, schema_of, write_table
 from pipelines.settings.motion import HOG_HEIGHT_PX, PeopleParameters

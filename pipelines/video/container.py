@@ -12,6 +12,7 @@ import av
 from av.format import Flags
 
 from pipelines.io.errors import UnreadableVideoError, check_memory
+from pipelines.io.file_identity import file_key
 from pipelines.video.media import MAX_FRAME_PIXELS, MediaFile, video_streams
 from pipelines.video.picture import Orientation, displayed_size, orientation_of
 from pipelines.video.times import LONGEST_PAUSE, Clock, ShownFrames
@@ -244,8 +245,7 @@ class VideoContainer:
             return self.num_listed / self.fps
         if self._has_jumps:
             # In segments concatenated with `cat`, the header describes only one of them.
-            status = self._path.stat()
-            return _seconds_by_frames(self._path, (status.st_size, status.st_mtime_ns))
+            return _seconds_by_frames(self._path, file_key(self._path))
         start, declared = self._declared()
         if declared and start < LONGEST_STEP:
             return max(declared, self.num_listed / self.fps)
@@ -430,7 +430,7 @@ class VideoContainer:
 
 
 @lru_cache
-def _seconds_by_frames(path: Path, state: tuple[int, int]) -> float:
+def _seconds_by_frames(path: Path, state: object) -> float:
     """Measure a file's duration from its packets. `state` (size, mtime) is a cache key."""
     with closing(VideoContainer(path)) as video:
         video.count_frames()

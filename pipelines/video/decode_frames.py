@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from functools import partial
 
-from pipelines.io.atomic import file_digest
 from pipelines.io.command import run
 from pipelines.io.errors import UnreadableVideoError, check_still_there
+from pipelines.io.file_identity import file_digest
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.storage import FrameCodec
 from pipelines.video.decoding import TimedFrame, VideoReader, open_video

@@ -7,8 +7,8 @@ import json
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from pipelines.io.atomic import digest_of
 from pipelines.io.errors import ContractError
+from pipelines.io.file_identity import digest_of
 from pipelines.io.parquet import read_stamp
 from pipelines.video.probed_files import read_probed
 

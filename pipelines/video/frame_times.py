@@ -13,6 +13,7 @@ from numpy.typing import ArrayLike
 
 from pipelines.io.arrays import DoubleArray, IntArray
 from pipelines.io.errors import UnreadableVideoError
+from pipelines.io.file_identity import file_key
 from pipelines.video.container import VideoContainer
 from pipelines.video.times import ROUNDING
 
@@ -56,12 +57,11 @@ class FrameTimes(NamedTuple):
 
 def frame_times(video: Path) -> FrameTimes:
     """Read the timestamps of all packets, without decoding; cached until the file changes."""
-    status = video.stat() if video.exists() else None
-    return _read(video.absolute(), status and (status.st_size, status.st_mtime_ns))
+    return _read(video.absolute(), file_key(video))
 
 
 @lru_cache(maxsize=16)
-def _read(video: Path, _state: tuple[int, int] | None) -> FrameTimes:
+def _read(video: Path, _state: object) -> FrameTimes:
     with closing(VideoContainer(video)) as container:
         starts, fps = np.array(container.frame_seconds()), container.fps
     if not len(starts):

@@ -17,6 +17,7 @@ import numpy as np
 
 from pipelines.io.arrays import DoubleArray
 from pipelines.io.errors import UnreadableVideoError, listed
+from pipelines.io.file_identity import file_key
 from pipelines.video.container import VideoContainer
 from pipelines.video.decoding import DeferredFrame, VideoReader
 from pipelines.video.pause_setting import PAUSES_FILE, STILL, UNOBSERVED, read_pause_setting
@@ -75,8 +76,7 @@ def describe_gaps(gaps: Sequence[Span]) -> list[str]:
 
 def read_video_timeline(video: Path) -> Timeline:
     """Read a video's timeline. It is cached until the file changes."""
-    status = video.stat() if video.exists() else None
-    state = status and (video.absolute(), status.st_size, status.st_mtime_ns)
+    state = video.absolute(), file_key(video)
     return _read_timeline(video, read_pause_setting(video), state)
 
 

@@ -37,8 +37,8 @@ from pipelines.features.appearance import NUM_FRAMES, AppearanceEncoder, read_en
 from pipelines.features.motion_crop import read_both
 from pipelines.inference.model import Model, ModelConfig
 from pipelines.inference.trained_run import members_of_features
-from pipelines.io.atomic import digest_of
 from pipelines.io.features_store import cached_arrays
+from pipelines.io.file_identity import digest_of
 from pipelines.settings.values import MOTION_HEIGHT
 from tests.commands import run_command
 

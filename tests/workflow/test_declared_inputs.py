@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.io.atomic import file_digest
+from pipelines.io.file_identity import file_digest
 from tests.workflow.edited_projects import Clips, Recordings, Table5
 from tests.workflow.workspace import REPOSITORY, environment
 

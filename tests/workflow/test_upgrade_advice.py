@@ -6,7 +6,7 @@ import os
 import pandas as pd
 import pytest
 
-from pipelines.io.atomic import digest_of
+from pipelines.io.file_identity import digest_of
 from tests.pose_recordings import FPS, write_annotated
 from tests.workflow.test_recordings import write_recording
 

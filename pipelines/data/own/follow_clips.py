@@ -31,9 +31,10 @@ from pipelines.data.own.scene_groups import named_group
 from pipelines.data.own.split_record import GONE, read_record, write_record
 from pipelines.data.own.table_backup import back_up, changes_entries
 from pipelines.data.own.user_table import check_user_table, write_corrected_copy
-from pipelines.io.atomic import check_unedited, digest_of, write_bytes
+from pipelines.io.atomic import check_unedited, write_bytes
 from pipelines.io.csv_rows import composed, csv_bytes
 from pipelines.io.errors import ConfigError, DatasetError, listed
+from pipelines.io.file_identity import digest_of
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell, path_from
 

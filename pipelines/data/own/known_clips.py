@@ -10,12 +10,11 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.data.listing_cache import file_state
 from pipelines.data.manifest import video_id_of
 from pipelines.data.own.split_record import SplitRecord
-from pipelines.io.atomic import digest_of, write_bytes
+from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError, raise_machine_error
-from pipelines.io.provenance import sampled_digest
+from pipelines.io.file_identity import digest_of, sampled_digest, state_and_inode
 from pipelines.video.frame_folders import fingerprint
 
 # Hashing a larger pool of unlabelled clips would delay the start of a run.
@@ -104,8 +103,7 @@ def read_contents(root: Path, paths: Iterable[str], index: ClipIndex) -> dict[st
 
 def _read_content(path: Path, former: Content) -> Content:
     status = path.stat()
-    # Swapping two folders changes no times of their files.
-    state = f"{file_state(status)} {status.st_ino}"
+    state = state_and_inode(status)
     if state == former.state:
         return former
     if path.is_dir():

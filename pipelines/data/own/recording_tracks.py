@@ -10,7 +10,7 @@ from typing import NamedTuple
 from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.observation import Observation
 from pipelines.io.errors import DatasetError, did_you_mean, listed
-from pipelines.io.provenance import sampled_digest
+from pipelines.io.file_identity import sampled_digest
 from pipelines.tracks.track_files import files_of, find_track_files
 from pipelines.tracks.track_reading import FOLDER_BOXES, read_tracks
 from pipelines.tracks.tracks import Alignment, Tracks

@@ -45,6 +45,7 @@ from pipelines.data.listing import Entry, Listing, merge_entries, nameable_files
 from pipelines.data.manifest import video_id_of
 from pipelines.data.own.recording_tracks import Tracked, match_tracks
 from pipelines.io.errors import DatasetError, listed
+from pipelines.io.file_identity import TIME_RESOLUTION_SECONDS, file_key
 from pipelines.settings.datasets import CsvOptions
 from pipelines.studies.annotation_files import USUAL_TABLE, is_answers_table, list_files
 from pipelines.studies.precedence import collect_events
@@ -59,8 +60,7 @@ from pipelines.video.pause_setting import read_pause_setting
 from pipelines.video.tracker_names import is_track_file
 
 SPLIT = "split1"
-# Resolution of file modification times. Younger files could change unnoticed and are not cached.
-TICK_SECONDS = 2.0
+TICK_SECONDS = TIME_RESOLUTION_SECONDS  # Legacy (0.12)
 ByPath = Mapping[str, Sequence[Observation]]
 
 
@@ -142,10 +142,10 @@ def read_annotated(root: Path, options: CsvOptions, table: Path) -> AnnotatedDat
     # The answers are in the root even if the annotations are elsewhere.
     if not (files := tuple(sorted({*list_files(path), *list_files(root / ANSWERS)}))):
         return AnnotatedDataset()
-    versions = tuple(
-        (info.st_mtime_ns, info.st_size, info.st_ino) for info in map(Path.stat, files)
-    )
-    is_settled = max(versions)[0] / 1e9 < time.time() - TICK_SECONDS
+    versions = tuple(map(file_key, files))
+    # A younger file could change unnoticed.
+    settled_ns = (time.time() - TIME_RESOLUTION_SECONDS) * 1e9
+    is_settled = all(key and key.mtime_ns < settled_ns for key in versions)
     read = _read if is_settled else _read.__wrapped__
     # The `splits` option does not apply to recordings, so keep it out of the cache key.
     options = replace(options, splits=None)

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from pipelines.annotations.annotation_table import Rows
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import UnreadableVideoError
+from pipelines.io.file_identity import sampled_digest
 
 if TYPE_CHECKING:
     from pipelines.video.scenes import Pair, SceneDescriptor
@@ -97,7 +98,6 @@ def describe_scenes(root: Path, clips: Sequence[str]) -> dict[str, "SceneDescrip
     """Return the descriptors of the readable clips, which are cached for when clips are added."""
     # These are slow to import, and only a table that changes needs them.
     from pipelines.io.features_store import CACHES, cached_arrays
-    from pipelines.io.provenance import sampled_digest
     from pipelines.io.threads import in_order, num_processors
     from pipelines.video.frame_folders import fingerprint
     from pipelines.video.scenes import SceneDescriptor, describe_scene

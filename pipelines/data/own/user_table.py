@@ -12,9 +12,10 @@ from pipelines.data.own.clip_columns import columns_in_use
 from pipelines.data.own.known_clips import ClipIndex, Implied, KnownClip
 from pipelines.data.own.moved_rows import MAX_LISTED_ENTRIES, describe_changed, manual_entries
 from pipelines.data.own.reused_names import judge_rows
-from pipelines.io.atomic import digest_of, write_bytes
+from pipelines.io.atomic import write_bytes
 from pipelines.io.csv_rows import csv_bytes
 from pipelines.io.errors import DatasetError, listed
+from pipelines.io.file_identity import digest_of
 from pipelines.video.video_files import path_cell
 
 # A resolution, frame rate, codec or version in a file name, whose digits number no clip.

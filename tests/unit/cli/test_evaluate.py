@@ -10,7 +10,7 @@ from pipelines import Model, PipelineError, Prediction, evaluate
 from pipelines.data.own.csv_adapter import list_videos
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.inference.model import DIGEST_LENGTH
-from pipelines.io.atomic import digest_of
+from pipelines.io.file_identity import digest_of
 from pipelines.settings.datasets import CsvOptions
 from tests.unit.inference.conftest import CLASSES, build_model
 

@@ -104,7 +104,7 @@ def test_deleted_lists_are_written_again():
 
 
 def test_a_file_that_was_just_written_is_not_trusted(monkeypatch):
-    monkeypatch.setattr(listing_cache.time, "time", lambda: VIDEO.stat().st_mtime + 1)
+    monkeypatch.setattr("time.time", lambda: VIDEO.stat().st_mtime + 1)
 
     assert listing_cache.file_state(VIDEO.stat()) != listing_cache.file_state(VIDEO.stat())
 

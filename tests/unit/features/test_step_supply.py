@@ -145,7 +145,7 @@ def test_other_weights_of_the_same_name_are_noticed(video):
 
 @pytest.mark.slow
 def test_an_edit_of_tracks_between_the_sampled_bytes_is_noticed(video, monkeypatch):
-    monkeypatch.setattr("pipelines.io.provenance.NUM_SAMPLES", 2)
+    monkeypatch.setattr("pipelines.io.file_identity.NUM_SAMPLES", 2)
     tracks = Path("b_frames_boxes.csv")
     rows = "".join(f"{frame},mouse,10,10,18,18\n" for frame in range(240))
     tracks.write_text(f"frame,subject,left,top,right,bottom\n{rows}")
@@ -160,7 +160,7 @@ def test_an_edit_of_tracks_between_the_sampled_bytes_is_noticed(video, monkeypat
 
 @pytest.mark.slow
 def test_an_edit_of_a_videos_header_between_the_sampled_bytes_is_noticed(video, monkeypatch):
-    monkeypatch.setattr("pipelines.io.provenance.NUM_SAMPLES", 2)
+    monkeypatch.setattr("pipelines.io.file_identity.NUM_SAMPLES", 2)
     first, address = features(video), source_of(video).address
 
     video.write_bytes(turn_upside_down(video.read_bytes()))

@@ -11,7 +11,7 @@ from pipelines.cli import main
 from pipelines.inference.members import NetworkConfig
 from pipelines.inference.model import Model, ModelConfig
 from pipelines.inference.model_folder import packed, write_model
-from pipelines.io.atomic import digest_of
+from pipelines.io.file_identity import digest_of
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.heads import build_classifier
 from pipelines.settings.clips import ClipConfig, FramesConfig

@@ -25,7 +25,7 @@ TRACKS = "frame,x,y\n" + "".join(f"{frame},{10 + frame % 9},20\n" for frame in r
 @pytest.fixture
 def planned(make_plan, monkeypatch):
     """Factory that plans a training on two recordings, and returns the plan and its stage."""
-    monkeypatch.setattr("pipelines.io.provenance.NUM_SAMPLES", 2)
+    monkeypatch.setattr("pipelines.io.file_identity.NUM_SAMPLES", 2)
     for name in "ab":
         write_moving_square(Path(f"rec/{name}.mp4"), range(40), range(40))
     Path("rec/annotations.csv").write_text("video,start,end,label\na.mp4,1,2,x\nb.mp4,1,2,x\n")
@@ -102,7 +102,7 @@ def test_only_a_recordings_own_boxes_count(planned, monkeypatch, stored_by):
 )
 def test_a_resumed_search_repeats_only_what_changed(tmp_path, monkeypatch, file, text, repeated):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("pipelines.io.provenance.NUM_SAMPLES", 2)
+    monkeypatch.setattr("pipelines.io.file_identity.NUM_SAMPLES", 2)
     videos, searched, steps = ["a.csv", "b.csv"], [], StepSettings(uses_video=False)
     for video in videos:
         Path(video).write_text(TRACKS)

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from pipelines.annotations.frame_columns import LIKELIHOODS, SCORES
 from pipelines.data.own.recording_tracks import tracks_digest
 from pipelines.io.errors import DatasetError
-from pipelines.io.provenance import sampled_digest
+from pipelines.io.file_identity import sampled_digest
 from pipelines.tracks.recording_times import recording_length
 from pipelines.tracks.track_files import tracks_without_video
 from pipelines.tracks.track_reading import read_tracks

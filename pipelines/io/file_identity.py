@@ -1,0 +1,100 @@
+"""Ways to tell whether a file is still the same: by its content, or by its status.
+
+docs/architecture.md lists which cache uses which. Projects store these values, except `FileKey`,
+so changing one would repeat their work.
+"""
+
+import hashlib
+import os
+import time
+import uuid
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+# `sampled_digest` spreads its samples evenly from the first to the last byte of a file.
+NUM_SAMPLES, SAMPLE_BYTES = 64, 512
+# The header of an MP4 file has about this size for an hour or two of video.
+HEADER_BYTES = 4 * 2**20
+# FAT has the coarsest file times. Within this interval, a second edit may leave them unchanged.
+TIME_RESOLUTION_SECONDS = 2.0
+
+
+def digest_of(content: bytes) -> str:
+    return hashlib.sha256(content).hexdigest()
+
+
+def file_digest(path: Path) -> str:
+    """Return `digest_of` a file's content, without holding it in memory."""
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
+def digest_if_present(path: Path) -> str:
+    """Return `file_digest`, or "" if there is no such file."""
+    return file_digest(path) if path.is_file() else ""
+
+
+def sampled_digest(path: Path) -> str:
+    """Hash a file's size and samples of its content; planning cannot read large files whole."""
+    with path.open("rb") as file:
+        last = max(0, file.seek(0, os.SEEK_END) - SAMPLE_BYTES)
+        digest = hashlib.sha256(str(last).encode())
+        for number in range(NUM_SAMPLES):
+            file.seek(last * number // (NUM_SAMPLES - 1))
+            digest.update(file.read(SAMPLE_BYTES))
+    return digest.hexdigest()[:16]
+
+
+def header_digest(video: Path) -> str:
+    """Hash both ends of a video, one of which has its header. Editing that may keep the size."""
+    with suppress(OSError), video.open("rb") as file:  # Its reader reports a missing video.
+        digest = hashlib.sha256(file.read(HEADER_BYTES))
+        file.seek(max(file.tell(), video.stat().st_size - HEADER_BYTES))
+        digest.update(file.read())
+        return digest.hexdigest()
+    return ""
+
+
+def file_state(status: os.stat_result) -> str:
+    """Return a text that changes with the file. For a file just written, it is never the same."""
+    if abs(time.time() - status.st_mtime) < TIME_RESOLUTION_SECONDS:
+        return uuid.uuid4().hex
+    return f"{status.st_size} {status.st_mtime_ns} {status.st_ctime_ns}"
+
+
+def state_and_inode(status: os.stat_result) -> str:
+    """Extend `file_state` to notice swapped folders, whose files keep all their times."""
+    return f"{file_state(status)} {status.st_ino}"
+
+
+def size_and_time(video: str | Path) -> list[int]:
+    """Return the size and mtime, which a move to another disk preserves; [] if it is missing."""
+    with suppress(OSError):
+        status = os.stat(video)  # noqa: PTH116 - `Path("")` would be the current folder
+        return [status.st_size, status.st_mtime_ns]
+    return []
+
+
+def change_times(path: Path) -> str:
+    """Return the mtime, which a copy may preserve, and the ctime; "" if the file is missing."""
+    if not path.exists():
+        return ""
+    status = path.stat()
+    return f"{status.st_mtime_ns}/{status.st_ctime_ns}"
+
+
+class FileKey(NamedTuple):
+    device: int
+    inode: int | str
+    size_bytes: int
+    mtime_ns: int
+
+
+def file_key(path: Path) -> FileKey | None:
+    """Return a key for caches in memory, equal for all links to a file; None if it is missing."""
+    if not path.exists():
+        return None
+    status = path.stat()
+    inode = status.st_ino or os.path.realpath(path)  # Some network drives have no inode numbers.
+    return FileKey(status.st_dev, inode, status.st_size, status.st_mtime_ns)

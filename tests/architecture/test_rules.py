@@ -67,9 +67,9 @@ LOGGER = "from snakemake.logging import logger"
 MUTATORS = {"setattr", "delattr", "patch", "addHandler", "removeHandler", "addFilter"}
 
 
-def patches_in(source):
+def patches_in(source, objects=SNAKEMAKE_OBJECTS):
     """Return the statements that modify something imported from Snakemake, or its objects."""
-    tree, names = ast.parse(source), set(SNAKEMAKE_OBJECTS)
+    tree, names = ast.parse(source), set(objects)
     for node in ast.walk(tree):
         if isinstance(node, ast.Import | ast.ImportFrom):
             names |= {
@@ -119,6 +119,25 @@ def test_snakemake_is_patched_in_one_file_and_at_most_five_times():
     rules = TEXT + (ROOT / "workflow/Snakefile").read_text("utf-8")
     offenders += re.findall(r"^\s*[\w.]+(?:\(.*\))?\.\w+ [|+]?= .*|setattr.*", rules, re.MULTILINE)
     assert offenders == []
+
+
+def test_only_the_documented_modules_modify_a_job_or_a_record():
+    modules = {
+        path.stem
+        for path in ROOT.glob("pipelines/runner/*.py")
+        if ": Snakemake" in (source := path.read_text("utf-8"))
+        and patches_in(source, {"job", "record", "settings"})
+    }
+
+    # `snakemake_run` only formats a log record's message.
+    assert modules == {
+        "snakemake_patches",
+        "snakemake_run",
+        "time_limits",
+        "reuse",
+        "jobs",
+        "slurm",
+    }
 
 
 @pytest.mark.parametrize("path", sorted(ROOT.glob("workflow/profiles/*/*.yaml")))

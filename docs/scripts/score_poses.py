@@ -22,7 +22,6 @@ from sklearn.ensemble import HistGradientBoostingClassifier
 
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.recordings import Recording
-from pipelines.evaluation.intervals import estimate_icc
 from pipelines.events import fit_detector, smoothing
 from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
 from pipelines.events.detector import EventDetector
@@ -38,6 +37,7 @@ from pipelines.features.step_source import StepSource
 from pipelines.features.step_supply import RESULTS, StepSupply
 from pipelines.io.arrays import FloatArray, IntArray
 from pipelines.observations.metrics import tally
+from pipelines.observations.totals import PairedTotal, compare_totals
 from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage
 from pipelines.tracks.crops import TrackCrop
 from pipelines.video.probed_files import read_list
@@ -161,6 +161,7 @@ def count(tested: Sequence[Tested], detected: dict[str, list[Event]]) -> Iterato
         events = [event._replace(subject="") for event in detected[recording.path]]
         counts = tally(true, events, classes, recording.evaluated)._asdict()
         del counts["background_seconds"], counts["false_positive_seconds"]
+        counts["observed_seconds"] = sum(end - start for start, end in recording.evaluated)
         name = short_name(recording.path)
         yield pd.DataFrame({"recording": name, "label": classes, **counts}).round(3)
 
@@ -169,11 +170,14 @@ def summarise(scores: pd.DataFrame, unit: str) -> list[str]:
     """Return F1, and the classes' mean absolute bias, ICC and slope, of "seconds" or "events"."""
     sides = [f"true_{unit}", f"detected_{unit}"]
     f1 = 200 * scores[f"right_{unit}"].sum() / scores[sides].to_numpy().sum()
-    by_class = [rows[sides].to_numpy() for _, rows in scores.groupby("label")]
-    bias = np.mean([abs(totals[:, 1].sum() / totals[:, 0].sum() - 1) for totals in by_class])
-    icc = np.mean([estimate_icc(totals)[0] for totals in by_class])
-    slope = np.mean([np.polyfit(totals[:, 0], totals[:, 1], 1)[0] for totals in by_class])
-    return [f"{f1:.1f}", f"{100 * bias:.1f}", f"{icc:.2f}", f"{slope:.2f}"]
+    measure = "total" if unit == "seconds" else "events"
+    columns = scores[["recording", "observed_seconds", "label", *sides]]
+    by_class = compare_totals(
+        PairedTotal(recording, "", "", observed, label, measure, true, detected)
+        for recording, observed, label, true, detected in columns.itertuples(index=False)
+    )
+    bias, icc, slope = np.mean([(abs(row.bias_percent), row.icc, row.slope) for row in by_class], 0)
+    return [f"{f1:.1f}", f"{bias:.1f}", f"{icc:.2f}", f"{slope:.2f}"]
 
 
 def format_table() -> str:

@@ -1,4 +1,4 @@
-"""Print a table of docs/results_recordings.md from each animal's totals in docs/scores/totals.csv.
+"""Plot and tabulate the agreement of the animals' totals in docs/scores/totals.csv.
 
     python -m docs.scripts.score_totals
     python -m docs.scripts.score_totals results/mice_model AllLabDataOFT_final.csv
@@ -7,25 +7,36 @@ Arguments first replace their rows of that file: model folders, or DLCAnalyzer's
 """
 
 import argparse
-import sys
 from collections.abc import Iterator
 from itertools import combinations
 from pathlib import Path
 
 import pandas as pd
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.patches import Patch
 
 from pipelines import agreement, load_model
+from pipelines.figures.plotting import PAGE_INCHES, house_style
 from pipelines.inference.search_recording import validation_of
 from pipelines.observations.totals import (
     MEASURES,
     PairedTotal,
     TotalAgreement,
     compare_totals,
-    format_agreement,
     pair_totals,
 )
 
 SCORES = Path(__file__).parents[1] / "scores/totals.csv"
+AGREEMENT = SCORES.with_name("totals_agreement.csv")
+PICTURE = Path(__file__).parents[1] / "pictures/totals_agreement.webp"
+COLOURS = {
+    "reliable": "#0072B2",
+    "inconclusive": "#56B4E9",
+    "unreliable": "#E69F00",
+    "biased": "#882255",
+    "not validated": "#999999",
+}
 BEHAVIOURS = {
     "Supported": "supported rearing",
     "Unsupported": "unsupported rearing",
@@ -59,17 +70,42 @@ def compare_studies() -> Iterator[tuple[str, TotalAgreement]]:
         yield from ((str(study), row) for row in compare_totals(paired))
 
 
-def format_table() -> str:
-    cells: dict[tuple[str, str], dict[str, str]] = {}
-    for study, row in compare_studies():
-        _, _, percent, _, icc, slope, verdict = format_agreement(row)
-        verdict = f"**{verdict}**" if verdict == "reliable" else verdict
-        cells.setdefault((study, row.label), {})[row.measure] = (
-            f"{percent} %; {icc or 'none'}; {slope or 'none'}; {verdict}"
-        )
-    rows = [("data", "behaviour", *MEASURES.values()), ["---"] * (2 + len(MEASURES))]
-    rows += [(*key, *(cells[key].get(measure, "") for measure in MEASURES)) for key in cells]
-    return "".join(f"| {' | '.join(row)} |\n" for row in rows)
+def tabulate() -> pd.DataFrame:
+    table = pd.DataFrame({"study": study, **row._asdict()} for study, row in compare_studies())
+    numbers = ["n", "bias_percent", "icc", "icc_low", "icc_high", "slope"]
+    return table[["study", "label", "measure", *numbers, "verdict"]].round(3)
+
+
+def draw(table: pd.DataFrame) -> Figure:
+    """Draw a band for each behaviour, with a marker for each of its measures."""
+    figure = Figure(figsize=(PAGE_INCHES, 8), layout="constrained")
+    bias, icc, slope = figure.subplots(1, 3, sharey=True)
+    markers = dict(zip(MEASURES, "os^", strict=True))
+    offsets = dict(zip(MEASURES, (-0.28, 0, 0.28), strict=True))
+    bands, names = pd.factorize(table["study"] + ": " + table["label"])
+    for band, row in zip(bands, table.itertuples(), strict=True):
+        y, colour = band + offsets[row.measure], COLOURS[row.verdict]
+        icc.hlines(y, row.icc_low, row.icc_high, colour, linewidth=0.8)
+        for axes, x in ((bias, row.bias_percent), (icc, row.icc), (slope, row.slope)):
+            axes.plot(x, y, markers[row.measure], color=colour, markersize=3.5)
+    panels = (bias, "bias in %", 0), (icc, "ICC, with its 95 % interval", 1), (slope, "slope", 1)
+    for axes, title, perfect in panels:
+        axes.set_title(title)
+        axes.axvline(perfect, color="black", linewidth=0.6, zorder=1)
+        axes.grid(False, axis="y")
+        axes.tick_params(left=False, labeltop=True)
+        for band in range(0, len(names), 2):
+            axes.axhspan(band - 0.5, band + 0.5, color="#f2f2f2", zorder=0)
+    bias.set(yticks=range(len(names)), yticklabels=names, ylim=(len(names) - 0.5, -0.5))
+    legend = [
+        Line2D([], [], color="black", marker=markers[key], linestyle="", markersize=4, label=name)
+        for key, name in MEASURES.items()
+    ]
+    legend += [Patch(color=colour, label=verdict) for verdict, colour in COLOURS.items()]
+    figure.legend(
+        handles=legend, loc="outside upper center", ncols=8, handlelength=1, columnspacing=1
+    )
+    return figure
 
 
 if __name__ == "__main__":
@@ -79,4 +115,7 @@ if __name__ == "__main__":
         new = pd.concat(table for source in sources for table in score(source))
         old = read_scores() if SCORES.exists() else new
         pd.concat([old[~old["study"].isin(new["study"])], new]).to_csv(SCORES, index=False)
-    sys.stdout.write(format_table())
+    table = tabulate()
+    table.to_csv(AGREEMENT, index=False)
+    with house_style():
+        draw(table).savefig(PICTURE, dpi=140, pil_kwargs={"lossless": True})

@@ -53,8 +53,8 @@ def test_the_iccs_of_three_raters_equal_pingouins():
 
 
 def test_the_manual_follows_from_the_published_totals():
-    manual = (score_totals.SCORES.parents[1] / "results_recordings.md").read_text("utf-8")
-    assert score_totals.format_table() in manual
+    published = pd.read_csv(score_totals.AGREEMENT)
+    pd.testing.assert_frame_equal(score_totals.tabulate(), published, atol=0.0011)
 
 
 def test_bias_and_limits_are_those_of_the_differences():

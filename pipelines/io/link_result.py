@@ -8,6 +8,9 @@ from pathlib import Path
 from pipelines.io.atomic import atomic_path, rename
 from pipelines.io.command import Arguments, Output, run
 
+# Without symlinks, larger files are copied only if their documented path is requested.
+MAX_COPIED_BYTES = 10_000_000
+
 
 def link(path: Path, target: Path, may_copy: bool = True) -> None:
     """Atomically replace `path` with a relative symlink to `target`.
@@ -39,12 +42,21 @@ def leads_to(path: Path, target: Path) -> bool:
     return path.is_file() and target.is_file() and filecmp.cmp(path, target, shallow=False)
 
 
+def indexed_files(index: Path) -> list[Path]:
+    """Return the shards beside an `index.parquet`, and their `skipped.parquet`; else []."""
+    if index.name != "index.parquet":
+        return []
+    return [*index.parent.glob("shard-*.h5"), *index.parent.glob("skipped.parquet")]
+
+
 class LinkResult(Arguments):
     target: Path
     out: Output
 
 
 def main(args: LinkResult) -> None:
+    for file in indexed_files(args.target):
+        link(args.out.with_name(file.name), file, may_copy=file.stat().st_size <= MAX_COPIED_BYTES)
     link(args.out, args.target)
 
 

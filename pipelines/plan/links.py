@@ -6,13 +6,10 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipelines.io.errors import PipelineError
-from pipelines.io.link_result import leads_to, link
+from pipelines.io.link_result import MAX_COPIED_BYTES, indexed_files, leads_to, link
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import CODE_FOLDER, SETTINGS, Stages, new_input
 from pipelines.settings.training import KEPT_FOLDER
-
-# Without symlinks, larger files are copied only if their documented path is requested.
-MAX_COPIED_BYTES = 10_000_000
 
 
 def documented(stages: Stages, address: str, file: Path) -> Iterator[Path]:
@@ -56,7 +53,10 @@ def linked_file(plan: Plan, folder: str, preset: str, file: str) -> list[str]:
     """Return the inputs of `link_result`, and invalidate a link that points elsewhere."""
     path = Path("results", folder, preset, file)
     target = plan.rules.resolved(path.as_posix())
-    if leads_to(path, Path(target)) and path.exists():
+    # A run with other settings may have linked single shards beside an index.
+    shards = {path.with_name(shard.name): shard for shard in indexed_files(Path(target))}
+    are_linked = all(leads_to(name, shard) for name, shard in shards.items() if name.is_symlink())
+    if leads_to(path, Path(target)) and path.exists() and are_linked:
         return [target]
     if not plan.is_dry:
         with suppress(OSError):

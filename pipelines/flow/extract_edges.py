@@ -4,13 +4,11 @@ Maps are computed from the stored frames or, if a size is configured, from the o
 Originals are subsampled in time like the stored frames, so frame indices match.
 """
 
-import os
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 
-import torch
 from msgspec.structs import replace
 
 from pipelines.flow.edge_store import EdgeSettings, EdgeShardWriter, MapArray, motion_maps
@@ -43,7 +41,6 @@ class ExtractEdges(ShardArguments, kw_only=True):
 
 
 def main(args: ExtractEdges) -> None:
-    torch.set_num_threads(int(os.environ.get("OMP_NUM_THREADS", "1")))
     edges = args.edges
     sources, size = _sources(args)
     flow, weights = None, ""
@@ -56,7 +53,7 @@ def main(args: ExtractEdges) -> None:
     def add(writer: EdgeShardWriter, video: tuple[str, Source]) -> None:
         video_id, source = video
         with source as (fps, frames):
-            writer.add(video_id, fps, _maps(frames, edges, flow))
+            writer.add(video_id, fps, checked_maps(frames, edges, flow))
 
     videos = {video_id: (video_id, source) for video_id, source in sources.items()}
     open_writer = partial(EdgeShardWriter, settings=settings, codec=args.codec)
@@ -90,9 +87,10 @@ def _decoded(
         yield reader.fps, iter(reader)
 
 
-def _maps(
+def checked_maps(
     frames: Iterator[FrameArray], edges: EdgeParameters, flow: FlowStream | None
 ) -> Iterator[MapArray]:
+    """Yield a video's motion maps, and raise an UnreadableVideoError if it has none."""
     num_maps = 0
     for values in motion_maps(frames, edges.kind, edges.frame_gap, flow):
         yield values

@@ -6,6 +6,7 @@ of the first frame moves to ``(x + flow[0, y, x], y + flow[1, y, x])`` in the se
 
 import functools
 import itertools
+import os
 from collections.abc import Callable, Iterable, Iterator
 
 import cv2
@@ -28,9 +29,12 @@ def build_flow(name: str, config: FlowConfig, raft: RaftParameters) -> tuple[Flo
 
 
 def _raft(parameters: RaftParameters) -> tuple[FlowStream, str]:
+    import torch
+
     from pipelines.flow.raft import build_raft
     from pipelines.models.device import device
 
+    torch.set_num_threads(int(os.environ.get("OMP_NUM_THREADS", "1")))
     network, record = build_raft(parameters, device())
     return network.stream, record
 

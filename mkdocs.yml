@@ -10,6 +10,7 @@ nav:
   - concepts.md
   - installation.md
   - Tutorials: [tutorial_clips.md, tutorial_recordings.md, tutorial_method.md]
+  - extract.md
   - Clips: [training.md, groups.md, labelling.md, inference.md, export.md, encoders.md, leaderboard.md]
   - Recordings: [recordings.md, review.md, marks.md, animals.md, budgets.md, totals.md, many_recordings.md, results_recordings.md]
   - The papers: [results.md, generated/ucf101_tables.md, tables.md, own_code.md, own_code_examples.md, papers.md, datasets.md, figures.md, table5.md, gpu.md, long_runs.md, reruns.md, storage.md, cluster.md, costs.md]

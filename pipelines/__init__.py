@@ -3,6 +3,7 @@
 >>> from pipelines import train  # train a model on a folder of clips
 >>> from pipelines import load_model  # apply a trained model to new videos
 >>> from pipelines import find_events, time_budget, agreement  # analyse recordings
+>>> from pipelines import load_artifact  # read cached frames, flow or features
 
 The names in `__all__` are the public API.
 """
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
     from pipelines.api.budgets import time_budget
     from pipelines.api.comparison import agreement
     from pipelines.api.detection import find_events
+    from pipelines.artifacts.index_artifact import load_artifact
+    from pipelines.artifacts.readers import Artifact
     from pipelines.cli.evaluate import evaluate
     from pipelines.cli.train import train
     from pipelines.inference.model import Model, Prediction
@@ -27,6 +30,7 @@ if TYPE_CHECKING:
     from pipelines.tables.gains import paired_gains
 
 __all__ = [
+    "Artifact",
     "Evaluation",
     "Model",
     "PipelineError",
@@ -36,6 +40,7 @@ __all__ = [
     "agreement",
     "evaluate",
     "find_events",
+    "load_artifact",
     "load_model",
     "paired_gains",
     "time_budget",
@@ -43,6 +48,7 @@ __all__ = [
 ]
 # Imported lazily, since some of these modules are slow to load.
 _MODULES = {
+    "Artifact": "artifacts.readers",
     "Evaluation": "inference.score_clips",
     "Model": "inference.model",
     "PipelineError": "io.errors",
@@ -51,6 +57,7 @@ _MODULES = {
     "agreement": "api.comparison",
     "evaluate": "cli.evaluate",
     "find_events": "api.detection",
+    "load_artifact": "artifacts.index_artifact",
     "load_model": "inference.model_folder",
     "paired_gains": "tables.gains",
     "time_budget": "api.budgets",

@@ -40,6 +40,7 @@ from pipelines.costs.hardware import count_workers
 from pipelines.io.provenance import project_folder, results_version
 from pipelines.plan import classifiers, data, evaluation, events, figures, flow, inference
 from pipelines.plan import (
+    artifacts,
     downloads,
     links,
     monitor,

@@ -19,6 +19,7 @@ NAMES = (
     *("paired_gains", "Model"),
     *(f"Model.{name}" for name in ("classes", "predict", "timeline", "embed", "results")),
     *("Model.network", "Model.transform", "Prediction", "Evaluation"),
+    *("load_artifact", "Artifact", "Artifact.read", "Artifact.frame_ranges"),
     *("PipelineError", "UnreadableVideoError"),
 )
 # Sections of Google-style docstrings that become tables, and the titles of their first columns.

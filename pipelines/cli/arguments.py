@@ -47,11 +47,15 @@ def add_tiers(parser: argparse.ArgumentParser, default: str, option: str = "--ti
     )
 
 
-def add_machine_options(parser: argparse.ArgumentParser) -> None:
-    """Add the options that `apply_machine_options` reads."""
+def add_cores(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--cores", type=_cores, metavar="N", help="number of processor cores to use (default: all)"
     )
+
+
+def add_machine_options(parser: argparse.ArgumentParser) -> None:
+    """Add the options that `apply_machine_options` reads."""
+    add_cores(parser)
     parser.add_argument(
         "--provider",
         metavar="NAME",

@@ -18,6 +18,7 @@ motion train clips/ --student                             add a fast student, as
 motion train recordings/ --network                        add a video network, and a fast model
 motion export results/clips_model --format onnx           a network, or the model's student
 motion export model.pt --format torchvision -o net.pth    a pretrained backbone
+motion extract flow videos/ -o out/                       optical flow images of any videos
 motion download ucf101                                    a dataset used in the papers
 motion make results/demo.html                             any other result of the workflow
 motion settings ucf101_table5 motionfit                   a row's settings and their sources
@@ -34,7 +35,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from pipelines.cli import download, evaluate, label, make, recordings, train
+from pipelines.cli import download, evaluate, extract, label, make, recordings, train
 from pipelines.cli.arguments import (
     add_backbone_option,
     add_machine_options,
@@ -99,7 +100,8 @@ class _Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         """Report a missing MODEL, which argparse would report as a missing VIDEO."""
-        if message.endswith(("required: VIDEO", "required: FOLDER")):
+        lacks_videos = message.endswith(("required: VIDEO", "required: FOLDER"))
+        if lacks_videos and "MODEL" in self.format_usage():
             message = "expected a model such as results/clips_model, and then the videos"
         super().error(message)
 
@@ -182,6 +184,7 @@ def build_parser() -> argparse.ArgumentParser:
     add_backbone_option(export)
 
     label.add_command(commands)
+    extract.add_command(commands)
     download.add_command(commands)
     make.add_command(commands)
     return parser

@@ -209,7 +209,7 @@ def write_settings(
         name = f"my_{name}"
     path = Path(f"{name}.yaml")
     written = _read_settings(path, name, clips)
-    settings = written or _initial_settings(name, _root(clips))
+    settings = written or _initial_settings(name, format_root(clips))
     if tiers:
         settings = merged(settings, {"datasets": {name: {"tiers": [*tiers]}}})
     if unlabelled or student or network or tiers:
@@ -221,7 +221,7 @@ def write_settings(
     if unlabelled:
         pool = f"{name}{POOL}"
         source = [*dict.fromkeys([*source, pool])]
-        pool_dataset = {pool: {"root": _root(unlabelled), "labels": "none"}}
+        pool_dataset = {pool: {"root": format_root(unlabelled), "labels": "none"}}
         settings = merged(
             settings, {"datasets": pool_dataset, "targets": {name: {"source": source}}}
         )
@@ -337,7 +337,7 @@ def _read_settings(path: Path, name: str, clips: Path) -> Section:
     return {}
 
 
-def _root(folder: Path) -> str:
+def format_root(folder: Path) -> str:
     """Format a folder for the configuration file, where a leading ~ would be expanded."""
     return (folder.absolute() if str(folder).startswith("~") else folder).as_posix()
 

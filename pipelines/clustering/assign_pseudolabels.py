@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from pipelines.clustering.fit_clusters import read_clusters, source_units
 from pipelines.clustering.kmeans import assign, describe_clusters
+from pipelines.io.arrays import IntArray
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.errors import ContractError, remedy
 from pipelines.io.parquet import Float32, Int64, read_stamp, read_table, schema_of, write_table
@@ -88,6 +89,11 @@ class PseudoLabels:
         self._rows = dict(
             zip(self.video_ids, map(slice, starts.tolist(), stops.tolist()), strict=True)
         )
+
+    def units(self, video_id: str) -> tuple[IntArray, IntArray, IntArray]:
+        """Return the first frames, last frames and pseudo-labels of a video's units."""
+        rows = self._rows[video_id]
+        return self._first[rows], self._last[rows], self._label[rows]
 
     def lookup(self, video_id: str, first_frame: int, last_frame: int) -> int:
         """Return the pseudo-label of the temporal unit (e.g. segment) that a clip overlaps most.

@@ -18,6 +18,7 @@ from pipelines.costs.work import (
     FeatureExtraction,
     FlowExtraction,
     FrameEncoding,
+    ImageExtraction,
     Jobs,
     Loading,
     PeopleDetection,
@@ -29,6 +30,7 @@ from pipelines.costs.work import (
 )
 from pipelines.io.errors import ConfigError
 from pipelines.models.encoder_files import PUBLISHED_INPUT, EncoderInput, transformer
+from pipelines.plan.artifacts import share_of_shard
 from pipelines.plan.datasets import parts
 from pipelines.plan.flow import flow_of_edges
 from pipelines.plan.job import Job
@@ -36,7 +38,7 @@ from pipelines.plan.plan import Plan
 from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.plan.storage import codec_for, codec_of
 from pipelines.settings.clips import ClipConfig, FramesConfig
-from pipelines.settings.motion import Tvl1Parameters
+from pipelines.settings.motion import ImagesConfig, Tvl1Parameters
 from pipelines.settings.sections import Section
 from pipelines.settings.training import RecipeConfig, Trainable, trained_stages
 from pipelines.settings.values import ENCODER_PREFIX
@@ -63,15 +65,21 @@ def job_groups(plan: Plan, jobs: Iterable[Job]) -> list[tuple[Jobs, list[Job]]]:
             if job.name == "pretrain" and (extra := _extra_work(plan, job.stage)):
                 groups.setdefault((job.name, extra, videos, False), []).append(job)
     return [
-        (Jobs(rule, len(same) if is_counted else 0, work, videos, _repeats(same)), same)
+        (Jobs(rule, len(same) if is_counted else 0, work, videos, _repeats(plan, same)), same)
         for (rule, work, videos, is_counted), same in groups.items()
     ]
 
 
-def _repeats(jobs: Iterable[Job]) -> int | float:
+def _repeats(plan: Plan, jobs: Iterable[Job]) -> int | float:
     """Count the jobs' passes over a dataset; a job on one of four shards counts as 0.25."""
-    total = sum(Fraction(1, int(job.wildcards.get("shard", "1")[-4:])) for job in jobs)
+    total = sum(_share(plan, job) for job in jobs)
     return int(total) if total.denominator == 1 else float(total)
+
+
+def _share(plan: Plan, job: Job) -> Fraction:
+    if job.name == "extract_images":  # Its shards are small and unequal, and empty ones get no job.
+        return share_of_shard(plan, job.wildcards["dataset"], job.wildcards["shard"])
+    return Fraction(1, int(job.wildcards.get("shard", "1")[-4:]))
 
 
 def grouped(plan: Plan, jobs: Iterable[Job], rows: Mapping[str, Iterable[Job]]) -> list[Jobs]:
@@ -266,6 +274,13 @@ def _maps(plan: Plan, stage: Stage) -> Work:
     )
 
 
+def _images(_: Plan, stage: Stage) -> Work:
+    settings, flow = stage.settings, stage.settings.get("flow", {"source": ""})
+    frames = FramesConfig(target_fps=settings["target_fps"], max_frames=settings["max_frames"])
+    images = msgspec.convert(settings["images"], ImagesConfig)
+    return ImageExtraction(images, frames, settings["kind"], flow["source"], _flow_effort(flow))
+
+
 def _flow_effort(flow: Section) -> float:
     """Return TV-L1's run time relative to its default parameters, from the pixels processed.
 
@@ -369,6 +384,7 @@ WORK: Mapping[str, Callable[[Plan, Stage], Work | None]] = {
     **dict.fromkeys(TESTS, _testing),
     "extract_flow": _flow,
     "extract_edges": _maps,
+    "extract_images": _images,
     "detect_people": _people,
     "cluster_vectors": _clustering,
     "extract_features": _features,

@@ -8,7 +8,12 @@ from typing import NamedTuple
 from pipelines.data.manifest import ProbedVideo
 from pipelines.data.splits import videos_in_share
 from pipelines.settings.clips import ClipConfig, FramesConfig
-from pipelines.settings.motion import FLOW_NETWORKS, HOG_HEIGHT_PX, TrajectoryParameters
+from pipelines.settings.motion import (
+    FLOW_NETWORKS,
+    HOG_HEIGHT_PX,
+    ImagesConfig,
+    TrajectoryParameters,
+)
 from pipelines.settings.training import RecipeConfig
 from pipelines.settings.values import Config, Size, short_side_size, shorter_side
 
@@ -159,6 +164,28 @@ class FlowExtraction(Task):
         volume = Volume(amount, "MP of flow", speeds, self.artifact, size, amount, is_on_gpu)
         decoding = (("decode", "", _source_mp(videos)),) if self.decodes_videos else ()
         return volume._replace(effort=self.effort, cpu_work=decoding)
+
+
+class ImageExtraction(Task):
+    """The images of `motion extract`. Of `frames`, only the rate and length apply."""
+
+    images: ImagesConfig
+    frames: FramesConfig
+    kind: str
+    method: str  # Of the flow, or "".
+    effort: float
+
+    def volume(self, videos: Sequence[AnyVideo]) -> Volume:
+        def megapixels(video: AnyVideo) -> float:
+            size = video.height, video.width
+            frame_mp = _frame_mp(video, self.images.reduced_side_px(*size) or size)
+            return stored_frames(video, self.frames) * frame_mp
+
+        amount = _sum(videos, megapixels)
+        speed = ("flow", self.method) if self.method else ("store", "frames jpeg")
+        size, is_on_gpu = (self.kind, self.images.format), self.method in FLOW_NETWORKS
+        volume = Volume(amount, "MP of images", (speed,), "images", size, amount, is_on_gpu)
+        return volume._replace(effort=self.effort, cpu_work=(("decode", "", _source_mp(videos)),))
 
 
 class Tracking(Task):
@@ -354,6 +381,7 @@ Work = (
     | FrameEncoding
     | Decoding
     | FlowExtraction
+    | ImageExtraction
     | Tracking
     | PeopleDetection
     | Clustering

@@ -33,7 +33,7 @@ NUM_STEPS = 255
 class Description(TypedDict):
     """Optical flow as 8-bit greyscale images, for use in other programs.
 
-    The archive has the layout of denseflow's output: `{video_id}/flow_x_00001.jpg` is rightward and
+    Names are denseflow's, but count from 1: `{video_id}/flow_x_00001.jpg` is rightward and
     `flow_y_00001.jpg` downward flow, with T - 1 pairs for T frames. Flow is (code - 128) * 2 *
     bound / 255 px. The usual (code / 255 - 0.5) * 2 * bound differs by 0.08 px at a bound of 20.
     The archive's `flow_images.json` has these keys:
@@ -79,7 +79,7 @@ def write_flow_images(
     }
     options = [cv2.IMWRITE_JPEG_QUALITY, config.jpeg_quality] if config.format == "jpg" else []
     with zipfile.ZipFile(path, "w", zipfile.ZIP_STORED) as target:
-        target.writestr(zipfile.ZipInfo(DESCRIPTION), json.dumps(description, indent=1))
+        target.writestr(_member(DESCRIPTION), json.dumps(description, indent=1))
         for video_id, fields in videos:
             if video_id.startswith("/") or ".." in video_id.split("/"):
                 raise PipelineError(
@@ -90,7 +90,13 @@ def write_flow_images(
                 for axis, image in zip("xy", to_codes(field, config.bound_px), strict=True):
                     name = f"{video_id}/flow_{axis}_{number:05d}.{config.format}"
                     _, encoded = cv2.imencode(f".{config.format}", image, options)
-                    target.writestr(zipfile.ZipInfo(name), encoded.tobytes())
+                    target.writestr(_member(name), encoded.tobytes())
+
+
+def _member(name: str) -> zipfile.ZipInfo:
+    member = zipfile.ZipInfo(name)
+    member.external_attr = 0o100644 << 16  # By default, only its owner could read an unzipped file.
+    return member
 
 
 # Number of flow fields read at a time.

@@ -129,9 +129,18 @@ def replace_process(arguments: Sequence[str], environment: Mapping[str, str]) ->
     sys.stdout.flush()
     if not IS_WINDOWS:
         os.execve(arguments[0], [*arguments], environment)
-    # Here `exec` would return to the prompt at once. The console sends Ctrl-C to both processes.
-    signal.signal(signal.SIGINT, lambda *_: None)
-    sys.exit(subprocess.call(arguments, env={**environment, _REPLACED: str(os.getpid())}))
+    # Here `exec` would return to the prompt at once.
+    sys.exit(run_in_foreground(arguments, environment))
+
+
+def run_in_foreground(arguments: Sequence[str], environment: Mapping[str, str]) -> int:
+    """Return the exit code of a program that handles Ctrl-C; it calls `end_with_replaced`."""
+    # The terminal sends Ctrl-C to both processes.
+    handler = signal.signal(signal.SIGINT, lambda *_: None)
+    try:
+        return subprocess.call(arguments, env={**environment, _REPLACED: str(os.getpid())})
+    finally:
+        signal.signal(signal.SIGINT, handler)
 
 
 def end_with_replaced() -> None:

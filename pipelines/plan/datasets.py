@@ -39,6 +39,7 @@ from pipelines.settings.load import Settings
 from pipelines.settings.methods import MAX_STUDENT_CLIPS
 from pipelines.settings.sections import Section
 from pipelines.settings.training import LabelsConfig
+from pipelines.settings.values import FEW_SHARDS
 from pipelines.studies.study_time import review_times
 from pipelines.video.probed_files import check_skipped_share, read_probed
 
@@ -243,6 +244,9 @@ class Datasets:
                 f"table: {listed(unused, 5)}. To use one, add a row with its class, or enter train "
                 "or test in its row. A clip that is in two class folders must be removed from one"
             )
+        twins = [problem.detail for problem in listing.problems if problem.kind == "duplicate"]
+        if twins and entry["adapter"] == "folder" and self.is_main_process:
+            log.info(f"Dataset {dataset}: {listed(twins, 3)}")
         tested = [v.group for v in listing.videos if v.label and "test" in v.roles.values()]
         if lack_groups(tested) and entry["adapter"] == "csv" and self.is_main_process:
             # The report says so too, but not one that an earlier release has written.
@@ -291,7 +295,7 @@ class Datasets:
             total = choose_shard_count(dataset, num_videos, RESULTS)
         elif dataset in self._settings.user_sharded or self.adapter(dataset).is_generated:
             total = configured
-            if total > num_videos and self.is_main_process:
+            if total > max(num_videos, FEW_SHARDS) and self.is_main_process:
                 log.info(
                     f"Dataset {dataset}: num_shards is {total}, but it has only {num_videos} "
                     "videos. A lower number saves empty jobs"

@@ -105,7 +105,7 @@ def clip_stores(
     if "flow" in modalities:
         _check_flow_clips(f"presets.{preset}.{clips}", plan.setting(preset, clips))
     if {"rgb", "flow"} <= {*modalities} and isinstance(plan.setting(preset, "frames.size"), int):
-        _warn_of_stretching(plan, plan.setting(preset, "frames.size"))
+        warn_of_stretching(plan, plan.setting(preset, "frames.size"))
     frames = frames_for(plan, preset, clips, "flow" in modalities)
     stores = {"dataset": dataset, "index": frames}
     if "rgb" in modalities:
@@ -140,7 +140,7 @@ def _check_crop(plan: Plan, preset: str, path: str) -> None:
 
 
 @cache
-def _warn_of_stretching(plan: Plan, side_px: int) -> None:
+def warn_of_stretching(plan: Plan, side_px: int) -> None:
     if plan.datasets.is_main_process:
         log.warning(
             f"frames.size is {side_px}, but {describe_stretching(side_px)}. To give all methods "

@@ -10,7 +10,7 @@ from pipelines.settings.sections import canonical
 
 # A job gets most sections of a preset under their last name. These are the sections above.
 _PARENTS = {
-    "motion": ("flow", "raft", "edges", "export"),
+    "motion": ("flow", "raft", "edges", "export", "images"),
     "motion.flow": ("tvl1",),
     "frames": ("target_fps", "max_frames"),
     "trajectories": ("max_height_px", "people", "tracks"),

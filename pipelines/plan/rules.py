@@ -16,6 +16,7 @@ from snakemake.logging import logger
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.system import slashed
+from pipelines.plan import artifacts
 from pipelines.plan.downloads import download_flags
 from pipelines.plan.job import Job, PlanFunction, Snakemake, Wildcards
 from pipelines.plan.own_tables import PAGES, name_pattern
@@ -84,11 +85,13 @@ def wildcard_patterns(
         "encoder": "[A-Za-z0-9.-]+",
         "datasets": rf"{NAME}(\+{NAME})*",
         "run": "(training|pretraining|evaluation)/.+",
+        "artifact": artifacts.PATTERN,
+        "images": "|".join(artifacts.IMAGES),
         "role": "test|validation",
         "labelled": "labelled|unlabelled|student",
         **dict.fromkeys(["seed", "num_clusters", "fold"], r"\d+"),
         **dict.fromkeys(
-            ["sweep", "dataset", "recipe", "row", "other", "protocol", "weights"], NAME
+            ["sweep", "dataset", "recipe", "row", "other", "protocol", "weights", "owner"], NAME
         ),
     }
 

@@ -16,6 +16,7 @@ from pipelines.io.csv_rows import CsvRow, read_table
 from pipelines.io.csv_rows import Table as CsvTable
 from pipelines.io.errors import did_you_mean, listed
 from pipelines.io.provenance import project_folder
+from pipelines.plan import artifacts
 from pipelines.tables.definition import read_definition
 from pipelines.tables.scope import for_display, shared_remarks, without_remarks
 
@@ -213,6 +214,12 @@ def explain(
             return _no_such_name(asked, depth, candidates)
         candidates = fitting
     return _no_such_file(path, candidates)
+
+
+def suggest_artifacts(path: str) -> str:
+    """Return a further line for an unknown path that mentions a cached artifact, or ""."""
+    words = "artifact|frame|flow|edge|fisher|vector|feature|pseudo|/motion|/encoding|/clustering"
+    return f"\n{artifacts.ADVICE}" if re.search(words, path, re.IGNORECASE) else ""
 
 
 def _meant(name: str, patterns: Iterable[str], targets: Sequence[str]) -> str:

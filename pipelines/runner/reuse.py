@@ -33,7 +33,7 @@ REUSABLE_RULES = {
     *("decode_frames", "extract_flow", "extract_edges", "encode_frames", "detect_people"),
     *("track_trajectories", "sample_descriptors", "fit_encoder", "encode_fisher"),
     *("cluster_vectors", "extract_features", "fit_clusters", "assign_pseudolabels"),
-    *("extract_student_inputs", "train_student", "train_network"),
+    *("extract_student_inputs", "train_student", "train_network", "extract_images"),
 }
 REUSED = "reused the former result, since the content of its inputs is unchanged"
 

@@ -41,7 +41,8 @@ from pipelines.runner import legacy, legacy_recipes, metadata, reuse
 from pipelines.runner import snakemake_patches as patches
 from pipelines.runner.configuration import Configuration, is_started_by_run
 from pipelines.runner.cores import PREPROCESSING, Cores
-from pipelines.runner.explanations import explain, show_results
+from pipelines.runner.data_checks import check_data
+from pipelines.runner.explanations import explain, show_results, suggest_artifacts
 from pipelines.runner.failures import Failures
 from pipelines.runner.file_times import recording_times, restore_times
 from pipelines.runner.installation import check_commands
@@ -300,6 +301,7 @@ class SnakemakeRun:
         if self.cores.is_for_cluster:
             self._long_jobs.check(waiting)
         if not self._workflow.touch:
+            check_data(self._plan, self._waiting_jobs())
             check_nodes(waiting, self._workflow.local_exec)
             self._check_networks()
         if self._workflow.local_exec and not self._workflow.deployment_settings.deployment_method:
@@ -387,7 +389,8 @@ class SnakemakeRun:
             patterns = [documented_pattern(file) for rule in rules for file in rule.output]
             tables = [*plan.all_tables]
             names = {"table": tables, "page": [*tables, *PAGES], "role": ["test", "validation"]}
-            stop(explain(path, patterns, names, [t for t in plan.settings.targets if "-" not in t]))
+            targets = [target for target in plan.settings.targets if "-" not in target]
+            stop(explain(path, patterns, names, targets) + suggest_artifacts(path))
 
     def _show(self, execute: Callable[[], None]) -> None:
         """Run with the progress display instead of Snakemake's output, then print the results."""

@@ -77,6 +77,7 @@ _PHRASES = {
     "finetune": "fine-tune {method}",
     "test_model": "test {method}",
     "classify_videos": "{verb} {feature_method}",
+    "index_artifact": "list the results",
     "link_result": "link the result",
     "retrieve": "retrieve with {method}",
 }

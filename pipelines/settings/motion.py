@@ -64,12 +64,28 @@ class FlowConfig(Config):
 
 
 class ExportFlowConfig(Config):
-    """Export of flow as 8-bit images for other programs: request results/motion/images/...zip."""
+    """Export of the stored flow as 8-bit images: request results/motion/images/...zip."""
 
     # Flow components are clipped to this magnitude; 20 is conventional. Zero maps to 128.
     bound_px: BoundPx = 20.0
     format: Literal["jpg", "png"] = "jpg"  # File format of the images.
     jpeg_quality: JpegQuality = 95  # Quality from 1 to 100.
+
+
+class ImagesConfig(ExportFlowConfig):
+    """The images of `motion extract`, which are computed from the videos and keep their shape."""
+
+    size: int | Literal["original"] = 256  # A shorter side above this is reduced to it, in px.
+
+    def __post_init__(self) -> None:
+        if self.size != "original":
+            check_size("size", self.size)
+
+    def reduced_side_px(self, height: int, width: int) -> int | None:
+        """Return the shorter side of a video's images, or None if it keeps its size."""
+        if self.size == "original" or min(height, width) <= self.size:
+            return None
+        return self.size
 
 
 class RaftParameters(Config):
@@ -110,6 +126,7 @@ class MotionConfig(Config):
 
     flow: FlowConfig = FlowConfig()
     export: ExportFlowConfig = ExportFlowConfig()
+    images: ImagesConfig = ImagesConfig()
     raft: RaftParameters = RaftParameters()
     edges: EdgeParameters = EdgeParameters()
 

@@ -4,8 +4,10 @@ import itertools
 import os
 import subprocess
 import sys
+import tempfile
 import time
 import zipfile
+from pathlib import Path
 
 import cv2
 import numpy as np
@@ -22,9 +24,9 @@ from pipelines.flow.tvl1 import Tvl1Solver
 from pipelines.settings.motion import RaftParameters, Tvl1Parameters
 from pipelines.settings.sections import canonical
 from pipelines.video.container import video_seconds
-from pipelines.video.decoding import VideoReader
+from pipelines.video.decoding import VideoReader, grey
 from pipelines.video.frame_store import FrameStore
-from tests.benchmarks.contest import Contest, benchmark, rate
+from tests.benchmarks.contest import Contest, benchmark, cpu_seconds, rate
 from tests.benchmarks.material import (
     demo_flow,
     frame_shard,
@@ -69,6 +71,40 @@ def tvl1():
             opencv_flow(previous, current, parameters)
 
     return Contest(rate(lambda: [*solver.fields(frames)], NUM_PAIRS), rate(peer, NUM_PAIRS))
+
+
+@benchmark("motion extract flow, with start-up", "CPU s", peer="cv2 DualTVL1 and imwrite")
+def flow_images():
+    """Start-up weighs less with more pairs: set $BENCHMARK_PAIRS, which four videos share."""
+    num_frames = 1 + int(os.environ.get("BENCHMARK_PAIRS", "20")) // 4
+    folder = Path("flow-clips").absolute()
+    folder.mkdir()
+    for number, video in enumerate(videos_to_decode()[:4]):
+        codec = cv2.VideoWriter_fourcc(*"FFV1")
+        writer = cv2.VideoWriter(str(folder / f"{number}.avi"), codec, 25, (340, 256))
+        with VideoReader(video, (256, 340)) as reader:
+            for frame in itertools.islice(reader, 20, 20 + num_frames):
+                writer.write(cv2.cvtColor(frame, cv2.COLOR_RGB2BGR))
+        writer.release()
+
+    def ours():
+        command = [sys.executable, "-m", "pipelines.cli.main", "extract", "flow", folder]
+        project, start = tempfile.mkdtemp(dir="."), cpu_seconds()
+        subprocess.run([*command, "-o", "out"], cwd=project, check=True, capture_output=True)
+        return cpu_seconds() - start
+
+    def peer():
+        cv2.setNumThreads(1)
+        start = cpu_seconds()
+        for clip in folder.iterdir():
+            with VideoReader(clip, None) as reader:
+                for pair in itertools.pairwise(map(grey, reader)):
+                    for image in export_flow.to_codes(opencv_flow(*pair, Tvl1Parameters()), 20):
+                        cv2.imwrite("peer.jpg", image)
+        return cpu_seconds() - start
+
+    ours()  # The first run after an installation compiles the kernels.
+    return Contest(ours, peer, repetitions=1, has_warm_up=False)
 
 
 @benchmark("extract_flow on 2 processes, paper preset", "pairs/s", peer="1 process", target=1.7)

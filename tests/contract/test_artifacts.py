@@ -17,7 +17,10 @@ import pytest
 import torch
 from PIL import Image
 
+from pipelines import load_artifact
 from pipelines.action_boxes.detection_store import read_detections
+from pipelines.artifacts.image_store import ImageStore
+from pipelines.artifacts.index_artifact import ArtifactRow
 from pipelines.clips.clip_dataset import ViewDataset
 from pipelines.clustering.assign_pseudolabels import DIAGNOSTICS_SCHEMA, PseudoLabels
 from pipelines.clustering.cluster_vectors import VECTOR_DIAGNOSTICS_SCHEMA, read_assignments
@@ -117,6 +120,8 @@ READERS: dict[str, Callable[[Path], object]] = {
     "flow": read_flow,
     "edges": lambda path: (read_edges(path), read_datasets(path, "edges")),
     "edge index": lambda path: read_table(path, EDGE_INDEX_SCHEMA, "a rule"),
+    "images": lambda path: (ImageStore([path]), read_datasets(path, "images")),
+    "artifact index": lambda path: read_rows(path, ArtifactRow, "a rule"),
     "boxes": BoxesTable,
     "tracks": read_tracks,
     "track index": lambda path: read_table(path, TRACK_INDEX_SCHEMA, "a rule"),
@@ -450,6 +455,17 @@ def test_a_missing_id_raises(produced, artifact):
     stores = (store, None) if artifact == "frames" else (None, store)
     with pytest.raises(KeyError, match="demo/nobody"):
         ViewDataset(["demo/nobody"], *stores, config, num_clips=1)
+
+
+def test_the_reader_of_a_dataset_gives_all_maps_of_its_shard(produced):
+    store = EdgeStore([produced / "results/motion/edges/smoke/demo_smoke/shard-0000-of-0001.h5"])
+
+    edges = load_artifact(produced / "results/artifacts/smoke/demo_smoke/edges.parquet")
+
+    assert {*edges} == {*store.num_frames}
+    for video_id, count in store.num_frames.items():
+        frames = np.arange(store.first_frame, count)
+        np.testing.assert_equal(edges[video_id], store.read(video_id, frames))
 
 
 def test_a_missing_pseudolabel_raises(produced):

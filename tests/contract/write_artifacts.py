@@ -49,6 +49,8 @@ ARTIFACTS = {
     "flow images": ("export_flow.out", "flow.export_flow:Description"),
     "edges": ("extract_edges.out", "flow.edge_store:EdgeLayout"),
     "edge index": ("index_edges.out", "flow.edge_store:IndexedEdges"),
+    "images": ("extract_images.out", "artifacts.image_store:ImagesLayout"),
+    "artifact index": ("index_artifact.out", "artifacts.index_artifact:ArtifactRow"),
     "boxes": ("detect_people.out", "trajectories.boxes_store:BoxRow"),
     "tracks": ("track_trajectories.out", "trajectories.track_trajectories:TracksLayout"),
     "track index": ("index_tracks.out", "trajectories.track_trajectories:IndexedTracks"),
@@ -116,6 +118,7 @@ INTRODUCTION = """\
 # Artifacts
 
 This page lists the files that the workflow writes and describes their contents.
+[Extraction](extract.md#one-target-for-each-artifact) shows how to get those of a whole dataset.
 `python -m tests.contract.write_artifacts` writes it from the rules and the code.
 
 - Identify videos by `video_id`, which begins with the dataset name, and never by row position.

@@ -1,0 +1,1 @@
+"""The cached artifacts of a whole dataset, for users' own rules and for other programs."""

@@ -1,0 +1,91 @@
+"""Command: compute images of the frames, flow or motion maps of one shard's videos.
+
+The stores for training give all videos one size. These images come from the videos themselves, keep
+their shape, and are compressed once.
+"""
+
+from collections import deque
+from collections.abc import Iterable, Iterator
+from functools import partial
+
+from pipelines.artifacts.image_store import ImageShardWriter
+from pipelines.flow.edge_store import encode
+from pipelines.flow.export_flow import to_codes
+from pipelines.flow.extract_edges import checked_maps
+from pipelines.flow.methods import build_flow
+from pipelines.io.command import run
+from pipelines.io.errors import check_still_there
+from pipelines.io.progress import Progress
+from pipelines.settings.motion import EdgeParameters, FlowConfig, ImagesConfig, RaftParameters
+from pipelines.video.decoding import FlowStream, FrameArray, VideoReader
+from pipelines.video.probed_files import ProbedFile, read_probed
+from pipelines.video.ragged_store import Row
+from pipelines.video.shards import VideoArguments, write_shard
+
+
+class ExtractImages(VideoArguments, kw_only=True):
+    kind: str  # frame_images, flow_images or edge_images
+    images: ImagesConfig
+    target_fps: float | None
+    max_frames: int | None
+    flow: FlowConfig | None = None  # null for frames and their differences
+    raft: RaftParameters = RaftParameters()
+    edges: EdgeParameters | None = None  # for edge_images
+
+
+def main(args: ExtractImages) -> None:
+    flow = build_flow(args.flow.source, args.flow, args.raft)[0] if args.flow else None
+    videos = {video.video_id: video for video in read_probed(args.videos)}
+    # A shard may be one long video, so its frames are counted.
+    progress = Progress("extract images", sum(one.num_frames for one in videos.values()), "frames")
+
+    def add(writer: ImageShardWriter, video: ProbedFile) -> None:
+        check_still_there(path := args.root / video.path)
+        size = args.images.reduced_side_px(video.height, video.width)
+        with VideoReader(path, size, args.target_fps, args.max_frames) as reader:
+            frames = _counted(reader, video.num_frames, progress)
+            writer.add(video.video_id, reader.fps, _images(frames, flow, args))
+
+    first_frame = args.edges.frame_gap if args.edges else 0
+    writer = partial(ImageShardWriter, kind=args.kind, config=args.images, first_frame=first_frame)
+    with progress:
+        write_shard(args, videos, "extract_images", writer, add)
+
+
+def _counted(reader: VideoReader, num_frames: int, progress: Progress) -> Iterator[FrameArray]:
+    start = progress.done
+    for frame in reader:
+        yield frame
+        progress.reach(start + reader.number)
+    progress.reach(start + num_frames)
+
+
+def _images(
+    frames: Iterator[FrameArray], flow: FlowStream | None, args: ExtractImages
+) -> Iterator[Row]:
+    if edges := args.edges:
+        return (encode(values, edges.kind)[0] for values in checked_maps(frames, edges, flow))
+    if flow:
+        return _frames_with_flow(frames, flow, args.images.bound_px)
+    return frames
+
+
+def _frames_with_flow(
+    frames: Iterable[FrameArray], flow: FlowStream, bound_px: float
+) -> Iterator[Row]:
+    """Yield each frame, followed by the two images of its flow."""
+    waiting = deque[FrameArray]()  # RAFT reads a batch ahead.
+
+    def queued() -> Iterator[FrameArray]:
+        for frame in frames:
+            waiting.append(frame)
+            yield frame
+
+    for field in flow(queued()):
+        yield waiting.popleft()
+        yield from to_codes(field, bound_px)
+    yield from waiting
+
+
+if __name__ == "__main__":
+    run(main, ExtractImages)

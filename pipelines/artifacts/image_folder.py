@@ -1,0 +1,145 @@
+"""A user's folder of unpacked images, in the layout of mmaction2's `rawframes`.
+
+Each series of images has a record with its files' checksums. A file is replaced or removed only if
+it has the recorded content. Records are written before their files, and the lists of videos last,
+so an interrupted update can be continued and has no list.
+"""
+
+import logging
+import re
+import zlib
+from collections.abc import Collection, Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from pipelines.artifacts.image_store import PREFIXES, ImageSeries, ImageStore
+from pipelines.io.atomic import rename, write_bytes, write_text
+from pipelines.io.errors import ConfigError, listed
+from pipelines.io.file_identity import digest_of
+from pipelines.io.progress import counted
+from pipelines.io.written_files import RECORDS, origin_of, write_files
+
+log = logging.getLogger(__name__)
+
+LISTS = {"img": "rgb_list.txt", "flow_x": "flow_list.txt", "edges": "edges_list.txt"}  # by prefix
+PARTIAL = ".partial-image"
+
+
+class _Record(NamedTuple):
+    video: str  # Its subfolder.
+    series: ImageSeries
+
+
+class ImageFolder:
+    """One dataset's images of one kind. Those with other prefixes are left as they are."""
+
+    def __init__(self, path: Path, dataset: str, kind: str) -> None:
+        self._path, self._dataset, self._prefixes = path, dataset, PREFIXES[kind]
+        self._records = path / RECORDS / "images"
+        self.lists = {prefix: path / LISTS[prefix] for prefix in self._prefixes if prefix in LISTS}
+
+    def claim(self, videos: Iterable[str]) -> None:
+        """Raise a PipelineError unless these videos' images can be written without any loss."""
+        owner = self._records / "dataset.txt"
+        if owner.is_file() and (name := owner.read_text("utf-8")) != self._dataset:
+            raise ConfigError(
+                f"{self._path} has the images of other videos, those of {name}.yaml; choose "
+                "another folder (-o)"
+            )
+        for path in self.lists.values():
+            if path.exists() and origin_of(path) is None:
+                raise _not_ours(path)
+        pattern = re.compile(rf"({'|'.join(self._prefixes)})_\d{{5,}}\.(jpg|png)")
+        for video in videos:
+            folder = self._path / video
+            if folder.is_file():
+                raise _not_ours(folder)
+            new = [name for name in self._prefixes if not self._record_path(video, name).exists()]
+            for prefix in new:
+                for path in folder.glob(f"{prefix}_*"):
+                    if pattern.fullmatch(path.name):
+                        raise _not_ours(path)
+        write_text(owner, self._dataset)
+
+    def update(self, store: ImageStore) -> None:
+        """Write the missing images and the lists, and remove the outdated images."""
+        video_ids = {key.partition("/")[2]: key for key in sorted(store.index)}
+        self.claim(video_ids)
+        for path in self.lists.values():
+            path.unlink(missing_ok=True)
+        self._remove_other_videos(video_ids)
+        lines = {prefix: list[str]() for prefix in self._prefixes}
+        for video, video_id in counted(video_ids.items(), len(video_ids), "unpack images"):
+            for prefix in self._prefixes:
+                count = self._write_series(store, video_id, video, prefix)
+                if not _has_space(video):
+                    lines[prefix].append(f"{video} {count}\n")
+        write_files({path: "".join(lines[prefix]).encode() for prefix, path in self.lists.items()})
+        if unlisted := [*filter(_has_space, video_ids)]:
+            log.warning(
+                "These videos have images, but are not in the lists, since mmaction2 can't read "
+                f"names with spaces: {listed(unlisted, len(unlisted))}. Rename them if you use it"
+            )
+
+    def _write_series(self, store: ImageStore, video_id: str, video: str, prefix: str) -> int:
+        """Return the number of images."""
+        folder, record_path = self._path / video, self._record_path(video, prefix)
+        record = _Record(video, store.series(video_id, prefix))
+        former = _read_record(record_path) if record_path.exists() else None
+        if record != former:
+            if former:
+                self._remove_images(former)
+            for name, _ in record.series.files():
+                if (folder / name).exists():
+                    raise _not_ours(folder / name)
+            write_bytes(record_path, msgspec.json.encode(record))
+        folder.mkdir(parents=True, exist_ok=True)
+        for index, (name, _) in enumerate(record.series.files()):
+            # Without `fsync`, which would take longer than decoding, a crash may leave empty files.
+            if not (folder / name).exists() or not (folder / name).stat().st_size:
+                (folder / PARTIAL).write_bytes(store.read_file(video_id, prefix, index))
+                rename(folder / PARTIAL, folder / name)
+        return len(record.series.checksums)
+
+    def _remove_other_videos(self, videos: Collection[str]) -> None:
+        for prefix in self._prefixes:
+            current = {self._record_path(video, prefix) for video in videos}
+            for path in {*(self._records / prefix).glob("[!.]*.json")} - current:
+                record = _read_record(path)
+                self._remove_images(record)
+                path.unlink()
+                with suppress(OSError):  # A folder has other files.
+                    for folder in (Path(record.video), *Path(record.video).parents[:-1]):
+                        (self._path / folder).rmdir()
+
+    def _remove_images(self, record: _Record) -> None:
+        folder = self._path / record.video
+        (folder / PARTIAL).unlink(missing_ok=True)
+        for name, checksum in record.series.files():
+            with suppress(FileNotFoundError):
+                if zlib.crc32((folder / name).read_bytes()) == checksum:
+                    (folder / name).unlink()
+
+    def _record_path(self, video: str, prefix: str) -> Path:
+        return self._records / prefix / f"{digest_of(video.encode())[:16]}.json"
+
+
+def _read_record(path: Path) -> _Record:
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=_Record)
+    except msgspec.DecodeError as error:
+        raise ConfigError(f"{path} is damaged ({error}); choose another folder (-o)") from error
+
+
+def _has_space(video: str) -> bool:
+    return any(map(str.isspace, video))
+
+
+def _not_ours(path: Path) -> ConfigError:
+    return ConfigError(
+        f"{path} was edited, or is not from this command, and would be overwritten. Move it away, "
+        "or choose another folder (-o)"
+    )

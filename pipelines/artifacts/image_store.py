@@ -1,0 +1,153 @@
+"""Shards of JPEG or PNG files, which `motion extract` unpacks without compressing them again."""
+
+import zlib
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Annotated, ClassVar, NamedTuple
+
+import cv2
+import numpy as np
+
+from pipelines.io.arrays import IntArray
+from pipelines.io.hdf5 import fixed_length_text, read_text, write_checked
+from pipelines.settings.motion import ExportFlowConfig
+from pipelines.video.ragged_store import (
+    Packet,
+    PacketWriter,
+    Row,
+    ShardLayout,
+    ShardReader,
+    ShardWriter,
+)
+
+VERSION = 1
+# The beginnings of a frame's file names, by kind of images.
+PREFIXES = {
+    "frame_images": ("img",),
+    "flow_images": ("img", "flow_x", "flow_y"),
+    "edge_images": ("edges",),
+}
+
+
+class ImagesLayout(ShardLayout):
+    """Image files of frames, flow or motion maps, each video in its own shape.
+
+    With flow, a video's files alternate: a frame, its rightward flow, its downward flow. The last
+    frame has no flow. Grey levels are those of [flow images](#flow-images) and [edges](#edges).
+    """
+
+    offsets: Annotated[np.int64, "videos + 1"]  # Index of each video's first file.
+    sizes: Annotated[np.int64, "videos, 2"]  # Height and width of each video's images, in px.
+    files_offsets: Annotated[np.int64, "files + 1"]  # Byte offset of each file in `files`.
+    files: Annotated[np.uint8, "bytes"]  # Concatenated content of all files.
+    checksums: Annotated[np.int64, "files"]  # CRC-32 of each file.
+    kind: str  # One of frame_images, flow_images and edge_images.
+    format: str  # Image format, jpg or png.
+    first_frame: int  # Index of the first frame with an image.
+
+
+class ImageSeries(NamedTuple):
+    """A video's files with one prefix, such as flow_x_00001.jpg and its successors."""
+
+    prefix: str
+    first_number: int
+    format: str
+    checksums: list[int]
+
+    def files(self) -> Iterator[tuple[str, int]]:
+        """Yield each file's name and CRC-32."""
+        for number, checksum in enumerate(self.checksums, self.first_number):
+            yield f"{self.prefix}_{number:05d}.{self.format}", checksum
+
+
+class ImageShardWriter(ShardWriter):
+    def __init__(
+        self,
+        path: Path,
+        kind: str,
+        config: ExportFlowConfig,
+        first_frame: int,
+        stamp: Mapping[str, str],
+    ) -> None:
+        super().__init__(path, ImageStore, stamp, (0, 0))
+        self._target.attrs.update(
+            kind=fixed_length_text(kind),
+            format=fixed_length_text(config.format),
+            first_frame=first_frame,
+        )
+        self._config = config
+        self._packets = PacketWriter(self._target, "files")
+        self._sizes: list[tuple[int, ...]] = []
+        self._checksums: list[int] = []
+
+    def add(self, video_id: str, fps: float, images: Iterable[Row]) -> None:
+        """Append a video's RGB or greyscale images. If `images` raises, the video is not added."""
+        checksums: list[int] = []
+        size: tuple[int, ...] = ()
+
+        def packets() -> Iterator[Packet]:
+            nonlocal size
+            for image in images:
+                size, packet = image.shape[:2], self._compress(image)
+                checksums.append(zlib.crc32(packet.data))
+                yield packet
+
+        self._num_rows[video_id] = self._packets.add(packets())
+        self._fps.append(fps)
+        self._sizes.append(size)
+        self._checksums += checksums
+
+    def _compress(self, image: Row) -> Packet:
+        config = self._config
+        options = [cv2.IMWRITE_JPEG_QUALITY, config.jpeg_quality] if config.format == "jpg" else []
+        if image.ndim == 3:
+            image = cv2.cvtColor(image, cv2.COLOR_RGB2BGR)
+        return np.asarray(cv2.imencode(f".{config.format}", image, options)[1], np.uint8)
+
+    def _finish(self) -> None:
+        self._packets.finish()
+        write_checked(self._target, "sizes", np.array(self._sizes, np.int64).reshape(-1, 2))
+        write_checked(self._target, "checksums", np.array(self._checksums, np.int64))
+        super()._finish()
+
+
+class ImageStore(ShardReader):
+    """Random access to the files and pixels of image shards; see `ShardReader`."""
+
+    artifact, version, rule = "images", VERSION, "extract_images"
+    offsets = "offsets"
+    cached_chunks: ClassVar = {"files": 16, "files_offsets": 4, "checksums": 1}
+    bytes_per_pixel = 3
+
+    def __init__(self, paths: Sequence[Path]) -> None:
+        super().__init__(paths)
+        with self.damage(0):
+            attributes = self.dataset(0, "file").attrs
+            self.kind = str(read_text(attributes["kind"]))
+            self.format = str(read_text(attributes["format"]))
+            self.first_frame = int(attributes["first_frame"])
+        self.prefixes = PREFIXES[self.kind]
+
+    def series(self, video_id: str, prefix: str) -> ImageSeries:
+        shard, first, count = self.locate(video_id)
+        checksums = self.stored(shard, "checksums", first, first + count)
+        of_prefix = checksums[self.prefixes.index(prefix) :: len(self.prefixes)]
+        return ImageSeries(prefix, self.first_frame + 1, self.format, of_prefix.tolist())
+
+    def read_file(self, video_id: str, prefix: str, index: int) -> bytes:
+        """Return the content of a series' file; `index` counts from 0."""
+        return self.packets(video_id, "files", [self._row(prefix, index)])[0].tobytes()
+
+    def read(self, video_id: str, prefix: str, indices: IntArray) -> Row:
+        """Return the pixels of a series' files: RGB (T, H, W, 3), or grey levels (T, H, W)."""
+        images = self.rows(video_id, [self._row(prefix, index) for index in indices.tolist()])
+        channels = (3,) if prefix == "img" else ()
+        return np.array(images, np.uint8).reshape(-1, *self.sizes[video_id], *channels)
+
+    def _row(self, prefix: str, index: int) -> int:
+        return index * len(self.prefixes) + self.prefixes.index(prefix)
+
+    def _read_run(self, video_id: str, run: IntArray) -> Iterator[Row]:
+        for packet in self.packets(video_id, "files", run.tolist()):
+            image = np.asarray(cv2.imdecode(packet, cv2.IMREAD_UNCHANGED))
+            yield image[..., ::-1] if image.ndim == 3 else image

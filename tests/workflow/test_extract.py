@@ -1,0 +1,172 @@
+"""The commands of docs/extract.md, and the refusals before any flow or tracking."""
+
+import re
+import shlex
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+import yaml
+
+from pipelines import load_artifact
+from pipelines.cli.extract_settings import dataset_name, save_settings
+from pipelines.cli.main import build_parser, main
+from pipelines.io.errors import ConfigError
+from tests.workflow.workspace import REPOSITORY, Workspace
+
+PAGE = (REPOSITORY / "docs/extract.md").read_text("utf-8")
+
+
+def run_shown(folder, beginning):
+    """Run the page's commands with this beginning, and return their output."""
+    lines = re.findall(f"^motion ({beginning}.*)", PAGE, re.MULTILINE)
+    assert lines
+    output = ""
+    for line in lines:
+        answer = Workspace(folder, REPOSITORY, {}).execute(
+            ["pipelines.cli.main", *shlex.split(line)]
+        )
+        assert answer.returncode == 0, answer.stdout
+        output += answer.stdout
+    return output
+
+
+@pytest.mark.slow
+def test_images_follow_their_videos(tmp_path, make_video):
+    for name in ("a/b.avi", "a/b.mp4", "a/b_proxy.mp4"):
+        make_video(tmp_path / "videos" / name, num_frames=7)
+    (tmp_path / "videos/broken.mp4").write_text("no video")
+    videos = sorted((tmp_path / "videos").rglob("*"))
+
+    output = run_shown(tmp_path, "extract (?:flow|frames|edges)")
+
+    assert all(name in output for name in ("a/b.mp4", "b_proxy.mp4", "broken.mp4", "256 px"))
+    assert sorted((tmp_path / "videos").rglob("*")) == videos
+    counts = [len([*tmp_path.glob(f"{name}/a/b/*.jpg")]) for name in ("out", "frames", "edges")]
+    assert counts == [7 + 2 * 6, 7, 2]
+    times = {path: path.stat().st_mtime for path in tmp_path.glob("results/images/**/*.h5")}
+    make_video(tmp_path / "videos/c.avi", num_frames=3)
+    run_shown(tmp_path, "extract flow")
+    assert (tmp_path / "out/flow_list.txt").read_text() == "a/b 6\nc 2\n"
+    assert times == {path: path.stat().st_mtime for path in times}
+
+
+@pytest.mark.slow
+def test_a_test_set_gets_the_encoder_of_its_training_set(tmp_path, monkeypatch, smoke):
+    monkeypatch.chdir(tmp_path)
+    clips = sorted(smoke.folder.glob("results/data/demo_smoke/videos/**/*.avi"))[:3]
+    for name, copied in (("videos", clips), ("test_videos", clips[:1])):
+        Path(name).mkdir()
+        for number, clip in enumerate(copied):
+            Path(name, f"{number}.avi").write_bytes(clip.read_bytes())
+        quick = {"encoding.gmm.num_components": 2, "trajectories.people.detector": "none"}
+        path = save_settings(dataset_name(Path(name)), Path(name), len(copied), quick)
+        path.write_text(path.read_text().replace("num_shards: 16", "num_shards: 2"))
+
+    run_shown(tmp_path, "extract fisher")
+
+    train, test = (pd.read_csv(name, index_col="video") for name in ("train.csv", "test.csv"))
+    assert train.shape == (3, 2000)
+    pd.testing.assert_frame_equal(test, train[:1])
+
+
+@pytest.mark.slow
+def test_a_table_has_made_what_the_targets_list(smoke, tmp_path, monkeypatch):
+    work = smoke.copy(tmp_path / "work")
+    shown = re.findall(r"^motion make (\S+)$", PAGE, re.MULTILINE)
+    files = [*shown, *(shown[0].replace("flow", kind) for kind in ("frames", "features"))]
+    assert work.counts(*files) == {"index_artifact": 4}
+
+    work.make(*files)
+
+    monkeypatch.chdir(work.folder)
+    exec(re.search(r"```python\n(from pipelines.*?)```", PAGE, re.DOTALL)[1], {})
+    flow, labels, frames, features = map(load_artifact, files)
+    assert {*labels} < {*features} == {*frames} == {*flow}
+    for video_id in labels:
+        assert len(frames[video_id]) == len(flow[video_id]) + 1
+        assert len(labels[video_id]) == len(features[video_id])
+        np.testing.assert_equal(labels.frame_ranges(video_id), features.frame_ranges(video_id))
+        np.testing.assert_equal(flow.read(video_id, 1, 3), flow[video_id][1:3])
+    next(Path("results/motion/flow/smoke/demo_smoke").glob("*.h5")).resolve().unlink()
+    assert work.counts(files[0]) == {"extract_flow": 1, "index_artifact": 1}
+
+
+@pytest.mark.slow
+def test_an_importing_workflow_reads_the_current_shards(tmp_path, make_video):
+    make_video(tmp_path / "videos/a.avi", num_frames=3)
+    rules = re.search(r"```snakemake\n(.*?)```", PAGE, re.DOTALL)[1]
+    rules = rules.replace("../motion", REPOSITORY.as_posix())
+    rules += """
+rule shard:
+    input: "results/frames/paper/mine/index.parquet"
+    output: "shard.h5"
+    shell: "cp results/frames/paper/mine/shard-*.h5 {output}"
+"""
+    results = []
+    for size in ([24, 32], [48, 64], [24, 32]):
+        presets = {"paper": {"frames": {"size": size}}}
+        text = rules.replace('{"datasets"', f'{{"presets": {presets}, "datasets"')
+        (tmp_path / "Snakefile").write_text(text)
+        files = ["mean_speed.txt", "shard.h5"]
+        answer = Workspace(tmp_path, REPOSITORY, {}).execute(["snakemake", *files, "--cores", "1"])
+        assert answer.returncode == 0, answer.stdout
+        results.append([(tmp_path / name).read_bytes() for name in files])
+
+    for first, second, third in zip(*results, strict=True):
+        assert first == third != second
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("path", "message"),
+    [
+        ("clustering/clusters/paper/mine.all.flow.seed0/mine.all/pseudolabels.parquet", "labels"),
+        ("artifacts/paper/mine/features.parquet", "teacher"),
+        ("clustering/vectors/paper/mine.all/clusters.h5", "num_clusters"),
+        ("motion/flow/paper/mine/index.parquet", "results/artifacts/"),
+    ],
+)
+def test_a_request_is_refused_before_any_job(workspace, make_video, path, message):
+    work = workspace(datasets={"mine": {"root": "videos", "labels": "none"}})
+    make_video(work.folder / "videos/a.avi")
+
+    answer = work.snakemake(f"results/{path}", "--cores", "1")
+
+    assert answer.returncode
+    assert message in answer.stdout
+    assert not any(work.folder.glob("results/**/*.parquet"))
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        *("flow .", "flow videos -o videos/out", "frames videos --method raft"),
+        *("flow videos --fit-on videos", "fisher videos --size 64", "fisher videos -o out"),
+        "fisher videos -o labels.csv",
+    ],
+)
+def test_bad_options_write_nothing(tmp_path, monkeypatch, make_video, line):
+    monkeypatch.chdir(tmp_path)
+    make_video(tmp_path / "videos/a.avi")
+    Path("labels.csv").write_text("video,fisher_0,label\n")
+    before = sorted(tmp_path.rglob("*"))
+
+    with pytest.raises(ConfigError):
+        main(build_parser().parse_args(["extract", *line.split()]))
+
+    assert sorted(tmp_path.rglob("*")) == before
+
+
+def test_namesakes_keep_their_own_settings(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    sizes = {Path("train/clips"): 64, Path("test/clips"): "original"}
+    for folder, size in sizes.items():
+        folder.mkdir(parents=True)
+        save_settings(dataset_name(folder), folder, 3, {"motion.images.size": size})
+
+    for folder, size in sizes.items():
+        path = save_settings(dataset_name(folder.absolute()), folder, 3, {})
+        preset = yaml.safe_load(path.read_text())["presets"][path.stem]
+        assert preset["motion"]["images"]["size"] == size

@@ -123,9 +123,9 @@ def memory(mem_mb, processes=1, vectors_mb=lambda wildcards: 0, has_loader=False
         num_workers = count_workers(COMPUTE, threads, processes) if has_loader else 0
         first_mb = processes * (mem_mb + loader.total_mb(num_workers) + vectors_mb(wildcards))
         if validation_mb := processes * loader.validation_mb(num_workers):
-            # The estimate is generous, so these short-lived workers must not cause a refusal.
-            node_mb = session.cluster.memory_mb_per_gpu_node(rulename)
-            first_mb = max(first_mb - validation_mb, min(first_mb, node_mb))
+            # The estimate is generous, so these short-lived workers take no other GPU's memory.
+            share_mb = int(processes * session.cores.memory_mb_per_process(rulename, processes))
+            first_mb = max(first_mb - validation_mb, min(first_mb, share_mb or first_mb))
         limit_mb = session.cores.max_retry_mb(rulename, num_workers)
         return max(first_mb, min(first_mb * attempt, limit_mb))
 

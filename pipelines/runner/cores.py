@@ -125,14 +125,15 @@ class Cores:
             if self._workflow.remote_exec and JOB_CORES in os.environ:
                 wanted = int(os.environ[JOB_CORES])
             elif self.num_gpus or self.is_for_cluster_gpus():
-                share_mb = self._memory_mb_per_process(rulename, num_processes)
+                share_mb = self.memory_mb_per_process(rulename, num_processes)
                 wanted = workers(wildcards, MEMORY_SHARE * share_mb)
             cores = self._per_process(self._is_reserving, wanted, has_gpu, num_processes, rulename)
             return num_processes * cores
 
         return count
 
-    def _memory_mb_per_process(self, rule: str, num_processes: int) -> float:
+    def memory_mb_per_process(self, rule: str, num_processes: int) -> float:
+        """Return one GPU's share of the memory; 0 if that is unknown."""
         if not self._is_local:
             return self._cluster.memory_mb_per_gpu(rule, num_processes)
         total_mb, resources = memory_mb(), self._workflow.global_resources
@@ -143,10 +144,13 @@ class Cores:
     def max_retry_mb(self, rule: str, num_workers: int) -> float:
         """Return the memory up to which a job's request may grow.
 
-        Workers beyond the default may fill a node, which would refuse twice their memory.
+        Slurm would refuse more than its largest node has. A job with more than the default
+        workers was sized for the smallest node, and stays within that.
         """
         if self._compute["num_workers"] is None and num_workers > DEFAULT_WORKERS:
             return self._cluster.memory_mb_per_gpu_node(rule)
+        if num_workers and self.is_for_cluster_gpus():
+            return self._cluster.max_memory_mb(rule)
         return math.inf
 
     def _per_process(

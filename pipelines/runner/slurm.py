@@ -76,6 +76,8 @@ class Partition(NamedTuple):
     memory_mb_per_gpu: float
     memory_mb_per_gpu_node: float
     cores_per_gpu_node: float = math.inf
+    # On its largest node with GPUs; 0 without one.
+    max_memory_mb: int = 0
 
 
 class Reserved(NamedTuple):
@@ -110,32 +112,42 @@ def read_partitions(
 ) -> dict[str, Partition]:
     """Return the partitions that `sinfo` lists; it prints one line per kind of node."""
     partitions: dict[str, Partition] = {}
-    lines = ask("sinfo", "--noheader", "--format=%P|%a|%l|%c|%m|%G", *options) or ""
+    lines = ask("sinfo", "--noheader", "--exact", "--format=%P|%a|%l|%c|%m|%G", *options) or ""
     for marked, state, limit, cpus, memory, gres in re.findall(_NODES, lines):
         name = marked.removesuffix("*")
         num_gpus = sum(map(int, re.findall(r"\bgpu:(?:[^:,(]+:)*(\d+)", gres)))
-        reservation = reserved.get((name, int(cpus)))
-        sizes = _usable_sizes(int(cpus), int(memory), num_gpus, reservation or Reserved())
+        reservation = reserved.get((name, int(cpus)), Reserved())
+        sizes = _usable_sizes(int(cpus), int(memory), num_gpus, reservation)
+        max_memory_mb = int(memory) - reservation.memory_mb if num_gpus else 0
         has_gpus = bool(re.search(r"\bgpu\b", gres))
         if earlier := partitions.get(name):
             has_gpus |= earlier.has_gpus
-            sizes = [min(pair) for pair in zip(sizes, earlier[-len(sizes) :], strict=True)]
-        is_default = marked != name
-        partitions[name] = Partition(is_default, state == "up", has_gpus, _minutes(limit), *sizes)
+            sizes = {key: min(size, getattr(earlier, key)) for key, size in sizes.items()}
+            max_memory_mb = max(max_memory_mb, earlier.max_memory_mb)
+        is_default, is_up = marked != name, state == "up"
+        partitions[name] = Partition(
+            is_default, is_up, has_gpus, _minutes(limit), **sizes, max_memory_mb=max_memory_mb
+        )
     return partitions
 
 
-def _usable_sizes(num_cpus: int, memory_mb: int, num_gpus: int, reserved: Reserved) -> list[float]:
+def _usable_sizes(
+    num_cpus: int, memory_mb: int, num_gpus: int, reserved: Reserved
+) -> dict[str, float]:
     """Return the sizes of a `Partition` with one kind of node."""
     num_usable, memory_mb = num_cpus - reserved.num_cpus, memory_mb - reserved.memory_mb
-    if not num_gpus:
-        return [num_usable, *[math.inf] * 4]
-    share = num_usable // num_gpus
-    if reserved.num_cpus:
+    share = num_usable // max(1, num_gpus)
+    if num_gpus and reserved.num_cpus:
         share -= share % reserved.threads_per_core  # Slurm allocates whole cores.
         # A job keeps its only worker, even if that leaves another GPU idle.
         share = max(share, min(2, num_cpus // num_gpus))
-    return [num_usable, share, memory_mb // num_gpus, memory_mb, num_usable]
+    return {
+        "cores_per_node": num_usable,
+        "cores_per_gpu": share if num_gpus else math.inf,
+        "cores_per_gpu_node": num_usable if num_gpus else math.inf,
+        "memory_mb_per_gpu": memory_mb // num_gpus if num_gpus else math.inf,
+        "memory_mb_per_gpu_node": memory_mb if num_gpus else math.inf,
+    }
 
 
 def _minutes(limit: str) -> float:
@@ -268,6 +280,11 @@ class Cluster:
     def memory_mb_per_gpu_node(self, rule: str) -> float:
         sizes = [partition.memory_mb_per_gpu_node for partition in self._partitions_of(rule)]
         return min(sizes, default=math.inf)
+
+    def max_memory_mb(self, rule: str) -> float:
+        """Return the memory of the largest node with GPUs; infinity if that is unknown."""
+        sizes = [partition.max_memory_mb for partition in self._partitions_of(rule)]
+        return max(sizes, default=0) or math.inf
 
     def _configured(self, rule: str, resource: str, has_gpu: bool = True) -> object:
         """Return the user's value of a resource, or None. The rule "" stands for any."""

@@ -208,6 +208,12 @@ def test_requests_follow_compute_and_not_the_login_node(submit, compute, login_c
     check_golden(compute, rows)
 
 
+def test_a_validation_takes_no_memory_of_another_gpu(submit):
+    rows, _ = submit([MOTIONFIT], {"slurm_gpu_partition": "few_cores"})
+
+    assert "--mem 15000 " in next(row for row in rows if row.startswith("train_teacher"))
+
+
 def test_a_limit_that_cuts_the_loaders_cores_gets_a_warning(submit):
     _, output = submit([MOTIONFIT], {}, "--cores", "2")
 

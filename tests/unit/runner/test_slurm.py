@@ -1,6 +1,7 @@
 """Clusters as `sinfo` and `squeue` describe them; the plugin itself assigns the partitions."""
 
 import logging
+import math
 import os
 import subprocess
 from types import SimpleNamespace
@@ -13,6 +14,7 @@ from snakemake_executor_plugin_slurm.partitions import get_best_partition, read_
 
 from pipelines.io.errors import ConfigError
 from pipelines.runner import slurm, slurm_queue
+from pipelines.runner.cores import Cores
 from pipelines.settings.checks import as_plain
 from pipelines.settings.config_file import ComputeConfig
 
@@ -326,3 +328,17 @@ def test_a_long_job_gets_its_time_within_the_partitions_limit(
     runtime = cluster.resources(60, 0, lambda *job: needed)["runtime"]
 
     assert runtime({}, "", attempt=attempt) == minutes
+
+
+@pytest.mark.parametrize(
+    ("device", "num_workers", "expected_mb"),
+    [("auto", 8, 90_000), ("auto", 9, 40_000), ("auto", 0, math.inf), ("cpu", 8, math.inf)],
+)
+def test_a_retry_fits_a_node(submit, monkeypatch, device, num_workers, expected_mb):
+    nodes = "90000|gpu:4", "40000|gpu:2", "900000|(null)"
+    monkeypatch.setattr(slurm, "ask", lambda *_: "".join(f"a*|up|30:00|64|{n}\n" for n in nodes))
+    compute = as_plain(ComputeConfig(device=device))
+    cluster = slurm.Cluster(None, compute)
+    cluster.connect(SimpleNamespace(partition_config=None, no_requeue=False))
+
+    assert Cores(Mock(), compute, cluster).max_retry_mb("", num_workers) == expected_mb

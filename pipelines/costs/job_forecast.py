@@ -10,7 +10,7 @@ from pipelines.costs.forecast import sample_videos, seconds_by_video
 from pipelines.costs.hardware import local_throughputs
 from pipelines.costs.job_time import JobTime
 from pipelines.costs.planned_work import WORK, job_groups
-from pipelines.costs.work import Jobs
+from pipelines.costs.work import Clustering, Jobs
 from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
 
@@ -22,6 +22,8 @@ def job_minutes(plan: Plan, job: Job, num_cores: int, has_gpu: bool) -> float:
     ((group, _), *_) = job_groups(plan, [job])
     # Only trainings have several processes.
     compute = plan.settings.compute | {"num_processes": 1}
+    if isinstance(group.work, Clustering):  # K-means computes on all its cores.
+        compute["num_threads"] = num_cores
     return 60 * _job_time(plan, group, num_cores, has_gpu).elapsed_hours(compute)
 
 

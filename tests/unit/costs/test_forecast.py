@@ -5,6 +5,7 @@ import pytest
 
 from pipelines.costs import hardware, loader_memory
 from pipelines.costs.forecast import forecast, sample_videos
+from pipelines.costs.job_forecast import job_minutes
 from pipelines.costs.job_time import JobTime, describe_data_wait
 from pipelines.costs.loader_workers import affordable_workers, needed_workers
 from pipelines.costs.planned_work import job_groups
@@ -14,7 +15,12 @@ from pipelines.io import gpu_slots
 from pipelines.io.device_speeds import Speed, cpu_name, write_speed
 from pipelines.plan.evaluation import finetune
 from pipelines.plan.pretraining import pretrain
-from pipelines.plan.trajectories import detect_people, encode_fisher, track_trajectories
+from pipelines.plan.trajectories import (
+    cluster_vectors,
+    detect_people,
+    encode_fisher,
+    track_trajectories,
+)
 from pipelines.plan.video import decode_frames
 
 
@@ -284,3 +290,12 @@ def test_a_large_dataset_of_mixed_resolutions_gets_a_larger_sample(
     )
 
     assert [len(sample_videos(plan, name)) for name in ("mixed", "equal")] == [4, 2]
+
+
+def test_kmeans_on_a_cluster_counts_all_its_cores(make_plan):
+    plan, source = make_plan(), "demo.split1"
+    job = job_at(plan, "cluster_vectors", cluster_vectors(plan, "paper", source), source=source)
+
+    alone, on_nine = (job_minutes(plan, job, num_cores, has_gpu=False) for num_cores in (1, 9))
+
+    assert alone / on_nine == pytest.approx(9)

@@ -10,6 +10,7 @@ import logging
 import math
 import os
 import sys
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
@@ -188,6 +189,10 @@ def _next_part(parts: Iterator[Part]) -> Part | None:
     for _ in range(math.ceil(TIMEOUT_SECONDS / POLL_SECONDS)):
         try:
             return next(parts, None)
+        except (ConnectionError, EOFError):
+            # A worker may have died while it passed a buffer. Let PyTorch's handler report that.
+            time.sleep(POLL_SECONDS)
+            raise
         except RuntimeError as error:
             if not str(error).startswith("DataLoader timed out"):
                 raise

@@ -110,3 +110,17 @@ def test_workers_fit_the_limit_on_open_files(monkeypatch, hard_limit, expected):
     monkeypatch.setattr(loader, "allow_open_files", lambda wanted: min(wanted, hard_limit))
 
     assert loader._within_file_limit(200) == expected
+
+
+def test_a_worker_that_dies_while_it_passes_a_buffer_is_explained(monkeypatch):
+    def die(connection, *_):
+        connection.close()
+        time.sleep(0.05)
+        os._exit(1)
+
+    monkeypatch.setattr(loader, "POLL_SECONDS", 30)
+    monkeypatch.setattr("multiprocessing.reduction.send_handle", die)
+    monkeypatch.setattr("pipelines.io.dead_workers.stop_workers", lambda: True)
+
+    with pytest.raises(MachineError, match="memory"), explained_dead_worker():
+        [*loader.load_items([item(0)], 1)]

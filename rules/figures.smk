@@ -2,7 +2,7 @@ rule draw_motion:
     input:
         settings=settings_of(figures.draw_motion),
         videos=files(PROBED, figures.draw_motion),
-        weights_or_boxes=files("{people_file}", figures.draw_motion),
+        weights_or_boxes=computed(person_boxes.people_file_of_figure),
         download=download_for(figures.draw_motion),
     output:
         **figure(

@@ -18,10 +18,9 @@ def read_in_chunks(path: Path, dtypes: Mapping[str, type]) -> Iterator[pd.DataFr
     columns = [*dtypes]
     try:
         if path.suffix == ".csv":
-            with pd.read_csv(
-                path, usecols=columns, dtype={**dtypes}, chunksize=CHUNK_ROWS
-            ) as chunks:
-                yield from chunks
+            # With `usecols`, pandas would accept a row with too many cells.
+            with pd.read_csv(path, dtype={**dtypes}, chunksize=CHUNK_ROWS) as chunks:
+                yield from (chunk[columns] for chunk in chunks)
             return
         with pq.ParquetFile(path, buffer_size=BUFFER_BYTES, pre_buffer=False) as file:
             for batch in file.iter_batches(CHUNK_ROWS, columns=columns, use_threads=False):

@@ -8,19 +8,30 @@ from pathlib import Path
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.large_tables import read_in_chunks
 from pipelines.plan.plan import Plan
+from pipelines.settings.sections import Section
 
 log = logging.getLogger(__name__)
 
 
 def people_file(plan: Plan, stage: str, dataset: str, shard: str) -> list[str]:
     """Return the weights or boxes that `detect_people` reads. Boxes are checked before the job."""
-    people = plan.stages[stage].settings["people"]
+    output = plan.stages[stage].path.parent / dataset / f"shard-{shard}.parquet"
+    return _checked_file(plan, plan.stages[stage].settings["people"], dataset, output)
+
+
+def people_file_of_figure(plan: Plan, preset: str, dataset: str, video: str) -> list[str]:
+    """Return the same for `draw_motion`."""
+    output = Path(f"results/figures/motion/{preset}/{dataset}/{video}.png")
+    return _checked_file(plan, plan.setting(preset, "trajectories.people"), dataset, output)
+
+
+def _checked_file(plan: Plan, people: Section, dataset: str, output: Path) -> list[str]:
     if not people["path"]:
         return []
     path = Path(people["path"])
     if people["detector"] == "file" and plan.datasets.is_main_process and path.is_file():
-        output = plan.stages[stage].path.parent / dataset / f"shard-{shard}.parquet"
-        if not output.exists() or output.stat().st_mtime < path.stat().st_mtime:
+        is_finished = output.exists() and output.stat().st_mtime >= path.stat().st_mtime
+        if not is_finished:
             check_boxes(plan, path, dataset)
     return [people["path"]]
 

@@ -86,7 +86,9 @@ def read_external_boxes(path: Path, video_ids: Iterable[str], min_score: float) 
     """
     ids, tables = list(video_ids), []
     for chunk in read_in_chunks(path, dict.fromkeys(BOXES_SCHEMA.names, float) | {"video_id": str}):
-        rows = chunk[(chunk["score"] >= min_score) & chunk["video_id"].isin(ids)]
+        # Compared in float64, a detector's float32 score of 0.7 would be below 0.7.
+        is_confident = chunk["score"].to_numpy(np.float32) >= np.float32(min_score)
+        rows = chunk[is_confident & chunk["video_id"].isin(ids)]
         if len(rows):
             tables.append(rows)
     return [*_by_frame(pd.concat(tables))] if tables else []

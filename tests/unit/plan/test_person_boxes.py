@@ -4,7 +4,7 @@ import pandas as pd
 import pytest
 
 from pipelines.io.errors import ConfigError
-from pipelines.plan.person_boxes import people_file
+from pipelines.plan.person_boxes import people_file, people_file_of_figure
 from pipelines.plan.trajectories import detect_people
 
 SHARD = "0000-of-0001"
@@ -19,7 +19,7 @@ def plan_job(request, make_plan, monkeypatch):
         Path(name).parent.mkdir(exist_ok=True)
         Path(name).write_text(name)
 
-    def inputs(*video_ids, is_finished=False):
+    def inputs(*video_ids, is_finished=False, is_figure=False):
         table = pd.DataFrame({"video_id": pd.Series(video_ids, dtype=str)})
         table.to_csv(path) if path.suffix == ".csv" else table.to_parquet(path)
         plan = make_plan(
@@ -28,6 +28,9 @@ def plan_job(request, make_plan, monkeypatch):
                 "paper": {"trajectories": {"people": {"detector": "file", "path": path.name}}}
             },
         )
+        if is_figure:
+            assert people_file_of_figure(plan, "paper", "mine", "a") == [path.name]
+            return
         stage = detect_people(plan, "paper")
         if is_finished:
             output = Path(f"results/trajectories/boxes/{stage}/mine/shard-{SHARD}.parquet")
@@ -42,6 +45,12 @@ def plan_job(request, make_plan, monkeypatch):
 def test_boxes_that_match_no_video_are_refused(plan_job, video_id):
     with pytest.raises(ConfigError, match=f"mine/a, found {video_id}"):
         plan_job(video_id)
+
+
+def test_a_figure_checks_its_boxes_too(plan_job):
+    plan_job("mine/b", is_figure=True)
+    with pytest.raises(ConfigError, match="mine/a, found a"):
+        plan_job("a", is_figure=True)
 
 
 def test_finished_boxes_are_not_checked_again(plan_job, caplog):

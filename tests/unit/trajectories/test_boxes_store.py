@@ -153,3 +153,18 @@ def test_foreign_boxes_need_all_columns(tmp_path, ending):
 
     with pytest.raises(ContractError, match="x1"):
         read_external_boxes(path, ["a"], 0.5)
+
+
+def test_a_float32_score_at_the_threshold_is_kept(tmp_path):
+    row = {"video_id": "a", "frame": 0, **dict.fromkeys(CORNERS, 1), "score": np.float32([0.7])}
+    pd.DataFrame(row).to_parquet(path := tmp_path / "boxes.parquet")
+
+    assert len(read_external_boxes(path, ["a"], 0.7)) == 1
+
+
+def test_a_row_with_a_decimal_comma_is_refused(tmp_path):
+    path = tmp_path / "boxes.csv"
+    path.write_text("video_id,frame,x1,y1,x2,y2,score\na,0,1,2,3,4,1\na,1,1,5,2,3,4,1\n")
+
+    with pytest.raises(ContractError, match="line 3"):
+        read_external_boxes(path, ["a"], 0.5)

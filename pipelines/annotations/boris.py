@@ -228,8 +228,16 @@ def to_annotations(
 
 def _as_chapters(session: Session) -> Sequence[Observation]:
     """Tell each part of an observation with several videos what happens in the others."""
-    if len(session.parts) == 1:
+    if len(session.videos) == 1:
         return session.parts
+    lengths = {video: end - begin for video, begin, end in session.videos}
+    lengths[session.videos[-1].video] -= SLACK_SECONDS
+    playlist = tuple(
+        (video, seconds if seconds < math.inf else 0.0) for video, seconds in lengths.items()
+    )
+    if len(session.parts) == 1:  # The other videos are outside the time interval.
+        chapter = Chapter(number=[*lengths].index(session.parts[0].video), playlist=playlist)
+        return [session.parts[0]._replace(chapter=chapter)]
     intervals = {part.video: part.intervals for part in session.parts}
     begins = {video: begin for video, begin, _ in session.videos}
     split_bouts, times = defaultdict(list), defaultdict[tuple[str, str], list[float]](list)
@@ -252,7 +260,8 @@ def _as_chapters(session: Session) -> Sequence[Observation]:
     for part in session.parts:
         begin, number = begins[part.video], [*begins].index(part.video)
         extents = [one._replace(start=one.start - begin, end=one.end - begin) for one in whole]
-        parts.append(part._replace(chapter=Chapter(name, number, split_bouts[part.video], extents)))
+        chapter = Chapter(name, number, split_bouts[part.video], extents, playlist)
+        parts.append(part._replace(chapter=chapter))
     return parts
 
 

@@ -61,6 +61,8 @@ class Chapter(NamedTuple):
     split_bouts: Sequence[Event] = ()  # the whole bouts of which this video has only a piece
     # For each subject and label, the time from its first to its last event in all the videos.
     extents: Sequence[Event] = ()
+    # All videos of the sequence, observed or not: their names in the file, and seconds if known.
+    playlist: tuple[tuple[str, float], ...] = ()
 
 
 class Mark(NamedTuple):

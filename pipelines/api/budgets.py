@@ -25,14 +25,14 @@ from pipelines.api.arguments import (
 )
 from pipelines.api.event_frames import make_source, make_variable_file
 from pipelines.io.atomic import sibling
-from pipelines.io.errors import ConfigError, check_one_of, listed, not_among, option
+from pipelines.io.errors import ConfigError, check_one_of, listed, not_among, option, warn_of_unused
 from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.observations.budget_table import StudyBudget, summarise_validation
 from pipelines.observations.criterion import apply_criterion, choose_criterion
 from pipelines.observations.reading import BudgetInput, read_observations
 from pipelines.observations.review_methods import describe_methods
 from pipelines.observations.time_budget import COLUMNS, Budget, budget_bytes
-from pipelines.observations.variables import VariableTable, find_variable
+from pipelines.observations.variables import find_variable
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS, ZEROS
 from pipelines.studies.study_videos import match_given_videos
 from pipelines.web_pages import svg
@@ -59,6 +59,7 @@ def time_budget(
     by: str = "",
     recordings: Names = (),
     independent: str = "",
+    trial: str = "",
 ) -> pd.DataFrame:
     """Compute the count, duration and latency of each behaviour, as `motion budget` does.
 
@@ -84,6 +85,8 @@ def time_budget(
         independent: The column of the [independent units](totals.md#independent-animals): `video`,
             `subject`, `group`, `boris_observation` or a variable. Recordings that share a value
             are one unit.
+        trial: A variable, or `boris_observation`. Videos that share a value are consecutive parts
+            of [one trial](budgets.md#trials-in-several-files), and get one budget.
 
     Returns:
         A row per recording, subject, class and time bin; bin 0 is the whole recording. Recordings
@@ -103,14 +106,23 @@ def time_budget(
     out = output_path(out, [".csv", ".svg", ".mp4"])
     if out and out.suffix == ".csv":
         check_budget_files(out)
+    if out and out.suffix == ".mp4":
+        warn_of_unused("on an .mp4 file", trial=trial)
+        trial = ""
     source = make_source("events", events, frame_rate)._replace(
         selection=Selection(list_names(observations), list_names(tiers), modifiers),
         videos=list_moved_videos(videos),
     )
     names = list_names(recordings)
-    study = read_observations(source, zeros, lambda videos: _select_recordings(videos, names, out))
+    study = read_observations(
+        source,
+        zeros,
+        lambda videos: _select_recordings(videos, names, out),
+        make_variable_file(variables),
+        trial,
+    )
     warn_of_skipped(study.skipped)
-    budget = _assemble(study, criterion, make_variable_file(variables), independent)
+    budget = _assemble(study, criterion, independent, trial)
     by = find_variable(budget.variables, by) or by
     if by and by not in budget.variables:
         raise ConfigError(
@@ -152,16 +164,15 @@ def time_budget(
 
 
 def _assemble(
-    study: BudgetInput, criterion: BoutCriterion, variables: EventFile | None, independent: str
+    study: BudgetInput, criterion: BoutCriterion, independent: str, trial: str
 ) -> StudyBudget:
     by_video = {recording.video: recording for recording in study.recordings}
     observations = chain(*(recording.observations for recording in study.recordings))
     criterion = choose_criterion(criterion, observations)
     recordings = [apply_criterion(by_video[video], criterion) for video in study.selected]
-    table = VariableTable(variables, [*by_video]) if variables else None
-    warnings = table.warn_of_unobserved(study.recordings) if table else []
-    budget = StudyBudget(recordings, study.classes, criterion, warnings=warnings)
-    return budget.with_variables(table, independent)
+    warnings = study.table.warn_of_unobserved(study.recordings) if study.table else []
+    budget = StudyBudget(recordings, study.classes, criterion, warnings=warnings, trial=trial)
+    return budget.with_variables(study.table, independent)
 
 
 def warn_of_assumed_units(budget: StudyBudget, is_used: bool = False) -> list[str]:

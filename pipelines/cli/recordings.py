@@ -97,6 +97,13 @@ def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]"
     _add_criterion(budget)
     _add_variables(budget)
     budget.add_argument(
+        "--trial",
+        default="",
+        metavar="COLUMN",
+        help="videos that share a value of this column are consecutive parts of one trial, and get "
+        "one budget: a variable, or boris_observation",
+    )
+    budget.add_argument(
         "--by", default="", metavar="VARIABLE", help="plot each animal by this variable"
     )
     budget.add_argument(
@@ -236,7 +243,9 @@ def _budget(args: argparse.Namespace) -> None:
         )
     elif out.suffix == ".svg" and not args.by:
         warn_of_unused(
-            "on the ethogram; add --by", variables=args.variables, independent=args.independent
+            "on the ethogram; add --by",
+            variables=args.variables and not args.trial,
+            independent=args.independent,
         )
     time_budget(
         args.events,
@@ -254,6 +263,7 @@ def _budget(args: argparse.Namespace) -> None:
         by=args.by,
         independent=args.independent,
         recordings=args.recordings,
+        trial=args.trial,
     )
     print_line(str(out))
     if out.suffix == ".csv":

@@ -13,7 +13,14 @@ from pipelines.observations.caveats import (
     list_caveats,
     list_detected,
 )
-from pipelines.observations.independence import Units, check_column, find_units, list_columns
+from pipelines.observations.independence import (
+    BORIS_OBSERVATION,
+    Units,
+    check_column,
+    count_units,
+    find_units,
+    list_columns,
+)
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.time_budget import COLUMNS, budget_rows, time_budget
 from pipelines.observations.totals import MEASURES
@@ -22,6 +29,7 @@ from pipelines.observations.variables import (
     VariableTable,
     collect_variables,
     list_cells,
+    name_observations,
 )
 
 REVIEWED = "reviewed"
@@ -36,6 +44,7 @@ class StudyBudget(NamedTuple):
     warnings: Sequence[str] = ()  # about the variables
     table: VariableTable | None = None
     independent: str = ""  # the column of the independent units, if the user chose one
+    trial: str = ""  # the column by which videos were joined
 
     @property
     def colours(self) -> dict[str, str]:
@@ -55,6 +64,15 @@ class StudyBudget(NamedTuple):
         videos = [recording.video for recording in self.recordings]
         return find_units(videos, list_cells(self.recordings, self.table), self.independent)
 
+    def describe_trials(self) -> str:
+        if not self.trial:
+            return ""
+        num_videos = sum(len(recording.videos) for recording in self.recordings)
+        return (
+            f"Consecutive videos with the same {self.trial} were joined, which made "
+            f"{count_units(len(self.recordings), 'recording')} from {num_videos}."
+        )
+
     def list_caveats(self) -> Caveats:
         caveats = list_caveats(self.recordings, self.criterion)
         return caveats._replace(warnings=[*caveats.warnings, *self.warnings])
@@ -68,6 +86,9 @@ class StudyBudget(NamedTuple):
             added[REVIEWED] = [reviewed.get(row[:4], 0.0) for row in rows]
         if self.criterion != NO_CRITERION:
             added |= {name: [limit] * len(rows) for name, limit in self.criterion._asdict().items()}
+        if self.trial.casefold() == BORIS_OBSERVATION:
+            names = {recording.video: name_observations(recording) for recording in self.recordings}
+            added[BORIS_OBSERVATION] = [names[str(video)] for video, *_ in rows]
         for name, values in self.variables.items():
             # A spreadsheet would take a title such as =dose for a formula.
             while name in COLUMNS or name in added or name.startswith((*"=+-@",)):

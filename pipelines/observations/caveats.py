@@ -64,9 +64,12 @@ def _is_settled(note: str, search: SearchRecord, recordings: Sequence[ScoredReco
     """Return whether the recordings that a search's warning concerns are fully marked."""
     videos = search.recordings_by_note.get(note) or _find_named_videos(note, recordings)
     warned_stems = {Path(video).stem for video in videos}  # They may have been moved or converted.
-    present_stems = {Path(recording.video).stem for recording in recordings}
+    present_stems = {Path(video).stem for recording in recordings for video in recording.videos}
     unreviewed_stems = {
-        Path(recording.video).stem for recording in recordings if recording.needs_review
+        Path(video).stem
+        for recording in recordings
+        if recording.needs_review
+        for video in recording.videos
     }
     return bool(warned_stems) and warned_stems <= present_stems - unreviewed_stems
 
@@ -75,7 +78,9 @@ def _find_named_videos(note: str, recordings: Sequence[ScoredRecording]) -> list
     """Legacy (0.11): return the recordings in a warning's text, if it names them all."""
     if re.search(r" and \d+ more", note):
         return []
-    return [recording.video for recording in recordings if Path(recording.video).name in note]
+    return [
+        video for recording in recordings for video in recording.videos if Path(video).name in note
+    ]
 
 
 def list_detected(recordings: Iterable[ScoredRecording]) -> list[Observation]:

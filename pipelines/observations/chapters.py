@@ -2,13 +2,12 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from functools import partial
-from operator import add
+from itertools import pairwise, product
 
 from pipelines.annotations.observation import Observation
-from pipelines.annotations.timed_events import Event
-from pipelines.io.errors import listed
-from pipelines.observations.scored_recording import ScoredRecording
+from pipelines.annotations.timed_events import Event, PlacedVideo
+from pipelines.io.errors import listed, option
+from pipelines.observations.scored_recording import ROUNDING_SECONDS, ScoredRecording
 
 # A recording's name, and its observations in each of two files.
 Sides = tuple[str, list[list[Observation]]]
@@ -16,6 +15,8 @@ Sides = tuple[str, list[list[Observation]]]
 _EDGE_SECONDS = 0.5
 # An event file and its video may disagree on the video's length by this much.
 _ROUNDING_SECONDS = 1.0
+# Two pieces this close across a cut are one bout. A player stops one frame before the video's end.
+_CUT_SECONDS = 0.05
 
 
 def whole_bouts(
@@ -56,17 +57,97 @@ def joined_chapters(recordings: Iterable[Sides]) -> list[Sides]:
 
 
 def _joined(run: Sequence[Sides]) -> Sides:
-    joined: list[list[Observation]] = [[], []]
-    begin = 0.0
-    for _, sides in run:
-        for timeline, side in zip(joined, sides, strict=True):
-            for one in side:
-                bouts = whole_bouts(one.events, one.chapter.split_bouts, one.seconds)
-                if begin:  # An earlier chapter has added those that started in it.
-                    bouts = [bout for bout in bouts if bout.start >= 0]
-                timeline.append(one._replace(events=bouts).retimed(partial(add, begin)))
+    parts, begin = [], 0.0
+    for name, sides in run:
+        parts.append((PlacedVideo(name, begin, begin + sides[0][0].seconds), sides))
         begin += sides[0][0].seconds
-    return run[0][0], joined
+    return run[0][0], [join_parts((part, sides[side]) for part, sides in parts) for side in (0, 1)]
+
+
+def join_parts(parts: Iterable[tuple[PlacedVideo, Sequence[Observation]]]) -> list[Observation]:
+    """Put the observations of consecutive videos on one timeline, with whole bouts.
+
+    >>> first = PlacedVideo("a", 0, 60), [Observation("a", [Event(50, 60, "run")])]
+    >>> second = PlacedVideo("b", 60, 90), [Observation("b", [Event(0, 5, "run")])]
+    >>> [event[:2] for part in join_parts([first, second]) for event in part.events]
+    [(50, 65)]
+    """
+    joined, previous = list[Observation](), range(0)
+    for video, observations in parts:
+        current = range(len(joined), len(joined) + len(observations))
+        joined += (_shift(observation, video) for observation in observations)
+        for earlier, later in product(previous, current):
+            joined[earlier], joined[later] = _join_bouts(
+                joined[earlier], joined[later], round(video.begin, 6)
+            )
+        previous = current
+    return [part._replace(chapter=part.chapter._replace(split_bouts=())) for part in joined]
+
+
+def _shift(observation: Observation, video: PlacedVideo) -> Observation:
+    def shift(time: float) -> float:
+        return round(video.begin + time, 6)
+
+    def shift_border(time: float) -> float:
+        """Extend a rounded interval to the cut, since any unobserved time would split a bout."""
+        is_at_end = shift(time) >= video.end - ROUNDING_SECONDS
+        return round(video.end, 6) if is_at_end else shift(time)
+
+    return observation.retimed(shift_border)._replace(events=observation.retimed(shift).events)
+
+
+def _join_bouts(
+    earlier: Observation, later: Observation, cut: float
+) -> tuple[Observation, Observation]:
+    """Move the first piece of each bout across the cut into `later`, where it may go on again."""
+    if earlier.chapter.session == later.chapter.session != "":
+        tolerance = _ROUNDING_SECONDS
+        bouts = [
+            bout._replace(start=cut + bout.start, end=cut + bout.end)
+            for bout in later.chapter.split_bouts
+            if bout.start < 0
+        ]
+    else:
+        tolerance = _CUT_SECONDS
+        bouts = sorted(event for event in later.events if cut <= event.start <= cut + tolerance)
+    before, after = [*earlier.events], [*later.events]
+    for bout in bouts:
+        resumed = max(bout.start, cut)
+        heads = [e for e in _list_alike(before, bout) if round(resumed - e.end, 6) <= tolerance]
+        tails = [e for e in _list_alike(after, bout) if e.start == resumed]
+        if heads and tails:  # There are several if bouts overlap, as with different modifiers.
+            head = min(heads, key=lambda event: (-event.end, abs(event.start - bout.start)))
+            tail = min(tails, key=lambda event: abs(event.end - bout.end))
+            before.remove(head)
+            after[after.index(tail)] = head._replace(end=tail.end)
+    return earlier._replace(events=before), later._replace(events=after)
+
+
+def _list_alike(events: Iterable[Event], bout: Event) -> list[Event]:
+    kind = bout.label, bout.subject
+    return [e for e in events if (e.label, e.subject) == kind and e.start < e.end]
+
+
+def on_interrupted_bouts(trials: Sequence[ScoredRecording]) -> Iterator[str]:
+    """Warn of bouts that stop just before a cut within a trial, and start again just after it."""
+    examples = []
+    for trial in trials:
+        bouts = [event for event in trial.events if event.start < event.end]
+        for (video, _, cut), following in pairwise(trial.parts):
+            ending = {
+                (e.label, e.subject) for e in bouts if 0 <= round(cut - e.end, 5) <= _EDGE_SECONDS
+            }
+            examples += [
+                f"{label} in {video} and {following.video}"
+                for start, _, label, subject in bouts
+                if (label, subject) in ending and 0 <= round(start - cut, 5) <= _EDGE_SECONDS
+            ]
+    if examples:
+        yield (
+            f"A bout ends just before a cut, and another starts just after it: "
+            f"{listed(examples, 2)}. If they are one, extend both to the cut, or set "
+            f"{option('min_gap')}"
+        )
 
 
 def on_cut_bouts(recordings: Sequence[ScoredRecording]) -> Iterator[str]:
@@ -89,4 +170,5 @@ def on_cut_bouts(recordings: Sequence[ScoredRecording]) -> Iterator[str]:
         yield (
             f"A bout ends one video and starts another: {listed(sorted(examples), 2)}. If a camera "
             "split one recording into these files, it counts twice; total durations are unaffected"
+            ". `motion budget --trial` joins them"
         )

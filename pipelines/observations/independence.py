@@ -130,7 +130,7 @@ def _choose_default(columns: Mapping[str, Column]) -> str:
 
 def _make_units(videos: Collection[str], name: str, column: Column) -> Units:
     by_video = {video: video for video in sorted(videos)} | _join(column)
-    placeholders = tuple(sorted(filter(_is_placeholder, column)))
+    placeholders = tuple(sorted(filter(is_placeholder, column)))
     units = Units(name, by_video, name, placeholders=placeholders)
     if units.number == len(videos):
         return units._replace(kind="recording")
@@ -140,7 +140,7 @@ def _make_units(videos: Collection[str], name: str, column: Column) -> Units:
     return units
 
 
-def _is_placeholder(value: str) -> bool:
+def is_placeholder(value: str) -> bool:
     """R writes NA. Elsewhere that stays a value, since it may be a level such as noradrenaline."""
     return value == "NA" or is_missing_value(value)
 
@@ -151,7 +151,7 @@ def _count_components(column: Column) -> int:
 
 def _join(column: Column) -> dict[str, str]:
     """Map the videos that have a value to the first of their connected component."""
-    links = [videos for value, videos in column.items() if not _is_placeholder(value)]
+    links = [videos for value, videos in column.items() if not is_placeholder(value)]
     # SciPy's DisjointSet would add a second of imports to each search and budget.
     components = {video: frozenset([video]) for video in chain(*links)}
     for linked in links:

@@ -11,9 +11,9 @@ from pipelines.annotations.observation import Observation, behaviour_of
 from pipelines.annotations.observed_table import (
     list_subjects,
 )
+from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import Skipped, name_animal
 from pipelines.annotations.table_names import recording_name
-from pipelines.annotations.timed_events import NOTHING
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError, did_you_mean, listed, option
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.subjects import (
@@ -23,6 +23,8 @@ from pipelines.observations.subjects import (
     report_marker_subjects,
     score_animals,
 )
+from pipelines.observations.trials import Trial, find_trials, report_split_observations
+from pipelines.observations.variables import ADD_EMPTY, VariableTable
 from pipelines.studies.study import Study, StudySource, read_study
 from pipelines.studies.study_time import Duration, measure_duration, place_on_timeline
 from pipelines.tracks.settings_review import review_settings
@@ -32,13 +34,6 @@ from pipelines.video.video_names import matching_names
 
 log = logging.getLogger(__name__)
 
-# How to state that a recording was observed and has no events.
-ADD_EMPTY = (
-    f"add a row with label {NOTHING}, from 0 to the video's end, to an event table, with its "
-    "subject if the events have one. With another format, put such a table into the same folder, "
-    "and give that folder"
-)
-
 
 class BudgetInput(NamedTuple):
     recordings: list[ScoredRecording]
@@ -46,14 +41,20 @@ class BudgetInput(NamedTuple):
     assumptions: Sequence[Assumption]
     classes: Sequence[str]
     selected: Sequence[str]  # the videos that get rows
+    table: VariableTable | None = None
 
 
 def read_observations(
-    source: StudySource, zeros: str = "companions", select: Callable[[list[str]], list[str]] = list
+    source: StudySource,
+    zeros: str = "companions",
+    select: Callable[[list[str]], list[str]] = list,
+    variables: EventFile | None = None,
+    trial: str = "",
 ) -> BudgetInput:
     """Read the recordings whose length is known, and warn of what was assumed.
 
-    There are no warnings about the videos that `select` leaves out.
+    There are no warnings about the videos that `select` leaves out. Videos that share a value of
+    the column `trial` become one recording, which is selected if any of them is.
     """
     study = read_study(source)
     with reporting_assumptions(study.assumptions) as assumptions:
@@ -62,20 +63,50 @@ def read_observations(
                 f"{source.path}: expected events of one or more recordings, found none"
             )
         durations, unusable = _measure_durations(study, source, assumptions)
-        if not durations:
-            reason = next(iter(unusable.values()))
-            raise DatasetError(f"{source.path}: {listed([*unusable], 5)}: {reason}")
-        recordings = [
-            place_on_timeline(study.recordings[name].observations, duration, assumptions)
+        _check_any_usable(bool(durations), unusable, source)
+        by_video = {
+            duration.name: place_on_timeline(
+                study.recordings[name].observations, duration, assumptions
+            )
             for name, duration in durations.items()
-        ]
+        }
         assumptions += _report_unnamed(study, source)
-        classes = _list_classes([*chain(*recordings)])
-        scored = _score(recordings, classes, zeros, assumptions)
-        selected = select([recording.video for recording in scored])
-        excluded = durations.keys() - selected
+        classes = _list_classes([*chain(*by_video.values())])
+        table = VariableTable(variables, [*by_video]) if variables else None
+        if trial:
+            unplaced = {name: study.recordings[name].observations for name in unusable}
+            trials, skipped = find_trials(
+                trial, by_video, unplaced, table, source.videos, assumptions
+            )
+            _check_any_usable(bool(trials), skipped, source)
+            unusable |= skipped
+            scored = _score_trials(trials, classes, zeros, assumptions)
+        else:
+            assumptions += report_split_observations(chain(*by_video.values()))
+            scored = _score([*by_video.values()], classes, zeros, assumptions)
+        name_of = {video: recording.video for recording in scored for video in recording.videos}
+        selected = dict.fromkeys(name_of[video] for video in select([*name_of]))
+        excluded = {video for video, name in name_of.items() if name not in selected}
         assumptions[:] = [note for note in assumptions if note.where not in excluded]
-    return BudgetInput(scored, {**study.skipped, **unusable}, assumptions, classes, selected)
+    return BudgetInput(
+        scored, {**study.skipped, **unusable}, assumptions, classes, [*selected], table
+    )
+
+
+def _check_any_usable(has_any: bool, unusable: Skipped, source: StudySource) -> None:
+    if not has_any:
+        reason = next(iter(unusable.values()))
+        raise DatasetError(f"{source.path}: {listed([*unusable], 5)}: {reason}")
+
+
+def _score_trials(
+    trials: Sequence[Trial], classes: Sequence[str], zeros: str, assumptions: list[Assumption]
+) -> list[ScoredRecording]:
+    scored = _score([trial.join() for trial in trials], classes, zeros, assumptions)
+    return [
+        recording._replace(parts=trial.parts, observations=[*chain(*trial.by_video.values())])
+        for recording, trial in zip(scored, trials, strict=True)
+    ]
 
 
 def _score(
@@ -122,7 +153,10 @@ def _measure_durations(
             hint = did_you_mean(Path(name).name, (Path(video).name for video in source.videos))
             remedy = "Correct its name"
             if name == recording_name(recording.files[0]):
-                remedy = f"Name {recording.files[0]} after its video"
+                remedy = (
+                    f"If {recording.files[0]} has a column for the videos, call that column video. "
+                    "Otherwise name the file after its video"
+                )
             problem = f"it was not found{hint}. {remedy}, or give its folder in {option('videos')}"
             if reason := why_unread(recording.files[0].parent / name):
                 problem = f"it was not found, and {reason}"

@@ -30,6 +30,7 @@ def describe_methods(budget: StudyBudget) -> str:
     sentences = [
         f"Behaviours were detected with {NAME} in {len(detected)} "
         f"recording{'s' if len(detected) > 1 else ''} ({total / 60:.1f} minutes).",
+        *filter(None, [budget.describe_trials()]),
         budget.find_units().describe(),
         f"The statistics were computed with its version {__version__}.",
         *_describe_models(observations),
@@ -60,7 +61,7 @@ def _describe_models(observations: Sequence[Observation]) -> Iterator[str]:
 def _describe_blinding(observations: Sequence[Observation]) -> Iterator[str]:
     videos = {part.video for part in observations}
     if blind := {part.video for part in observations if part.review and part.review.is_blind}:
-        scope = "" if blind == videos else f" for {len(blind)} of the {len(videos)} recordings"
+        scope = "" if blind == videos else f" for {len(blind)} of the {len(videos)} videos"
         yield f"The review was blind{scope}: file names were hidden, and the order was shuffled."
 
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from pipelines.annotations.intervals import Span, seconds, shared, within
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.observed_table import ObservedTable, Source, tabulate_observed
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations.timed_events import Event, PlacedVideo
 from pipelines.studies.precedence import collect_events
 
 # Times are rounded, so a review of a whole recording may end this much too early.
@@ -22,6 +22,8 @@ class ScoredRecording(NamedTuple):
     group: str = ""
     split_bouts: Sequence[Event] = ()  # as in `Chapter`
     observations: Sequence[Observation] = ()  # only for their files, searches and variables
+    # The videos of a declared trial. Its `observations` keep the names and times of these.
+    parts: Sequence[PlacedVideo] = ()
 
     @classmethod
     def of(
@@ -40,6 +42,10 @@ class ScoredRecording(NamedTuple):
             [bout for part in observations for bout in part.chapter.split_bouts],
             observations,
         )
+
+    @property
+    def videos(self) -> list[str]:
+        return [part.video for part in self.parts] or [self.video]
 
     def list_stated_subjects(self) -> set[str]:
         """Return the subjects that have events or are listed, but not those that only get zeros."""

@@ -14,7 +14,7 @@ from pipelines.annotations.intervals import seconds as length_of
 from pipelines.annotations.timed_events import Event, seconds_text
 from pipelines.io.csv_rows import as_cell, csv_bytes
 from pipelines.io.errors import listed
-from pipelines.observations.chapters import on_cut_bouts, whole_bouts
+from pipelines.observations.chapters import on_cut_bouts, on_interrupted_bouts, whole_bouts
 from pipelines.observations.scored_recording import ScoredRecording
 
 log = logging.getLogger(__name__)
@@ -71,7 +71,8 @@ def budget_rows(
     recordings: Sequence[ScoredRecording], classes: Sequence[str], bin_seconds: float
 ) -> list[tuple[object, ...]]:
     """Return the `COLUMNS` for each recording, subject, class and time bin."""
-    for remark in on_cut_bouts(recordings):
+    has_trials = any(recording.parts for recording in recordings)
+    for remark in on_interrupted_bouts(recordings) if has_trials else on_cut_bouts(recordings):
         log.warning("%s", remark)
     return [
         (recording.video, *row)

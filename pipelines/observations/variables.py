@@ -3,7 +3,7 @@
 import logging
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import product
+from itertools import chain, product
 from os.path import isfile
 from pathlib import Path, PurePosixPath
 
@@ -12,11 +12,11 @@ from pipelines.annotations.columns import column_names, title
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.skipped import name_animal
+from pipelines.annotations.timed_events import NOTHING
 from pipelines.annotations.variable_columns import is_missing_value
 from pipelines.io.csv_rows import CsvRow, Table, has_columns
 from pipelines.io.errors import ConfigError, DatasetError, listed, option
 from pipelines.observations.independence import SUBJECT, Cell, list_observation_cells
-from pipelines.observations.reading import ADD_EMPTY
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.studies.study_videos import match_given_videos
 from pipelines.video.video_files import plain_path
@@ -24,8 +24,14 @@ from pipelines.video.video_files import plain_path
 # Name of the variable -> (video, subject) -> value. Values are in the order of the user's table.
 ByVariable = Mapping[str, Mapping[tuple[str, str], str]]
 MAX_NAMED = 50
-_SEPARATOR = " | "  # between the values of several trials in one video
+_SEPARATOR = " | "  # between the values of several trials in a video, or of a trial's parts
 _KEYS = ("video", "subject")
+# How to state that a recording was observed and has no events.
+ADD_EMPTY = (
+    f"add a row with label {NOTHING}, from 0 to the video's end, to an event table, with its "
+    "subject if the events have one. With another format, put such a table into the same folder, "
+    "and give that folder"
+)
 
 log = logging.getLogger(__name__)
 
@@ -56,12 +62,29 @@ class VariableTable:
                 f"{file.path}: expected recordings such as {listed(videos, 2)}, found "
                 f"{listed(names, 3)}. Use their paths, or only the names of their files"
             )
-        self._matches = matches
-        self._rows = defaultdict[str | None, list[CsvRow]](list)  # by video; "" for all
+        self._names, self._matches = names, matches
+        self._index_rows()
+
+    def _index_rows(self) -> None:
+        self._rows = defaultdict[str, list[CsvRow]](list)  # by video; "" for all
         for row in self._table.rows:
             name = row.values.get("video", "")
             if name or row.values.get("subject"):
-                self._rows[matches.get(name) if name else ""].append(row)
+                self._rows[self._matches.get(name, name)].append(row)
+
+    @property
+    def videos(self) -> list[str]:
+        """The recordings that have rows; the unmatched ones are named as in the table."""
+        return [self._matches.get(name, name) for name in self._names]
+
+    @property
+    def unmatched(self) -> list[str]:
+        return [name for name in self._names if name not in self._matches]
+
+    def match_more(self, videos: Sequence[str]) -> None:
+        """Match the remaining rows to videos that have no budget of their own."""
+        self._matches |= _match_recordings(self.unmatched, videos, self._path)
+        self._index_rows()
 
     @property
     def subject_variable(self) -> str:
@@ -78,17 +101,17 @@ class VariableTable:
 
     def warn_of_unobserved(self, recordings: Sequence[ScoredRecording]) -> list[str]:
         """Name the rows that get no budget, as when a drug abolishes the only behaviour."""
-        keys = set[tuple[str | None, str]]()  # video and subject, with "" for any
-        without_subjects = set[str | None]()
+        keys = set[tuple[str, str]]()  # video and subject, with "" for any
+        without_subjects = set[str]()
         for recording in recordings:
-            video, subjects = recording.video, recording.observed.subjects
-            keys.update(product([video, ""], [*map(class_key, subjects), ""]))
+            videos, subjects = recording.videos, recording.observed.subjects
+            keys.update(product([*videos, ""], [*map(class_key, subjects), ""]))
             if not any(subjects):
-                without_subjects.add(video)
+                without_subjects.update(videos)
         names = []
         for _, cells in self._table.rows:
             name, subject = cells.get("video", ""), cells.get("subject", "")
-            match = self._matches.get(name) if name else ""
+            match = self._matches.get(name, name)
             if (match, class_key(subject)) not in keys and match not in without_subjects:
                 names.append(name_animal(name, subject) if name else subject)
         if not names:
@@ -122,6 +145,9 @@ class VariableTable:
         for _, cells in self._rows[video]:
             for name, text in _list_values(self._table, cells, is_subject_key=True):
                 yield video, name, text
+
+    def list_subjects(self, video: str) -> set[str]:
+        return {cells.get("subject", "") for _, cells in self._rows[video]} - {""}
 
     def look_up_shared(self, video: str) -> dict[str, str]:
         """Return the values on which a recording's rows agree, for events of no animal."""
@@ -207,10 +233,9 @@ def collect_variables(
                 animals.append((video, subject))
                 if table and not of_table:
                     unlisted.append(name_animal(video, subject))
-            for name, texts in _read_annotated(recording.observations, subject, spellings).items():
+            annotated = _read_annotated(recording.observations, subject, spellings)
+            for name, texts in (annotated | of_table).items():
                 variables[name][video, subject] = _SEPARATOR.join(sorted(texts))
-            for name, value in of_table.items():
-                variables[name][video, subject] = value
     if unlisted:
         log.warning(f"The table in {option('variables')} has no row for {listed(unlisted, 5)}")
     for name, values in variables.items():
@@ -223,6 +248,10 @@ def collect_variables(
     }
 
 
+def name_observations(recording: ScoredRecording) -> str:
+    return _SEPARATOR.join(sorted({part.name for part in recording.observations} - {""}))
+
+
 def _is_animal(recording: ScoredRecording, subject: str) -> bool:
     """Beside named animals, the subject "" has only markers, such as a trial's start."""
     return bool(subject) or not any(recording.observed.subjects)
@@ -230,12 +259,16 @@ def _is_animal(recording: ScoredRecording, subject: str) -> bool:
 
 def _look_up(
     table: VariableTable | None, recording: ScoredRecording, subject: str
-) -> dict[str, str]:
+) -> dict[str, set[str]]:
+    """Return the table's values for all parts of a recording."""
     if not table:
         return {}
-    if _is_animal(recording, subject):
-        return table.look_up(recording.video, subject)
-    return table.look_up_shared(recording.video)
+    values, is_animal = defaultdict[str, set[str]](set), _is_animal(recording, subject)
+    for video in recording.videos:
+        of_part = table.look_up(video, subject) if is_animal else table.look_up_shared(video)
+        for name, text in of_part.items():
+            values[name].add(text)
+    return dict(values)
 
 
 def _warn_of_spellings(name: str, values: Mapping[tuple[str, str], str]) -> None:
@@ -265,18 +298,39 @@ def list_cells(
     spellings = {name.casefold(): name for name in table.list_levels()} if table else {}
     for recording in recordings:
         if table:
-            yield from table.list_cells(recording.video)
+            for _, name, text in chain(*map(table.list_cells, recording.videos)):
+                yield recording.video, name, text
         yield from list_observation_cells(recording.video, recording.observations)
         stated = recording.list_stated_subjects()
         for subject in sorted(stated) or recording.observed.subjects:
             values = _read_annotated(recording.observations, subject, spellings)
-            values |= {name: {text} for name, text in _look_up(table, recording, subject).items()}
+            values |= _look_up(table, recording, subject)
             if subject in stated:
                 values[SUBJECT] = {subject}
             elif table:
                 values[SUBJECT] = values.get(table.subject_variable, set())
             for name, texts in values.items():
                 yield from ((recording.video, name, text) for text in texts)
+
+
+def list_video_cells(
+    video: str, observations: Sequence[Observation], table: VariableTable | None
+) -> Iterator[Cell]:
+    """Yield a video's subjects and variables before it is scored; it may have no observations."""
+    spellings = {name.casefold(): name for name in table.list_levels()} if table else {}
+    subjects = set[str]().union(*(part.stated_subjects for part in observations))
+    cells = {(SUBJECT, subject) for subject in subjects}
+    for subject in sorted({"", *subjects}):
+        for name, texts in _read_annotated(observations, subject, spellings).items():
+            cells.update(product([name], texts))
+    if table:
+        of_table = {(name, text) for _, name, text in table.list_cells(video)}
+        of_table.update(product([SUBJECT, table.subject_variable], table.list_subjects(video)))
+        for subject in subjects:
+            of_table.update(table.look_up(video, subject).items())
+        overridden = {name for name, _ in of_table}
+        cells = of_table | {(name, text) for name, text in cells if name not in overridden}
+    yield from ((video, name, text) for name, text in cells)
 
 
 def _read_annotated(

@@ -24,7 +24,7 @@ from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.time_budget import time_budget
 from pipelines.observations.variables import ByVariable
 from pipelines.web_pages.clips import rendered
-from pipelines.web_pages.ethogram import Lane, Timeline
+from pipelines.web_pages.ethogram import Lane, Timeline, clock
 from pipelines.web_pages.recording_names import SharedPaths
 from pipelines.web_pages.recording_timelines import film, shared_parts
 from pipelines.web_pages.variable_plots import MAX_LEVELS, plot_each_behaviour
@@ -89,7 +89,8 @@ def budget_report(
 ) -> str:
     """Return the report of the events in `source`. `by` selects the variable to plot."""
     timelines = list_timelines(budget)
-    paths = SharedPaths([source, *skipped, *(timeline.name for timeline in timelines)])
+    videos = (video for recording in budget.recordings for video in recording.videos)
+    paths = SharedPaths([source, *skipped, *videos])
     sentences = describe_assumptions(assumptions, max_shown=len(assumptions))
     return _report(
         name,
@@ -137,6 +138,7 @@ def _report(
         "caveats": caveats,
         "methods": describe_methods(budget),
         "criterion": budget.criterion.describe(),
+        "trials": budget.describe_trials(),
         "units": budget.find_units(),
         "plots": {variable: plot_each_behaviour(budget, variable) for variable in plotted},
         "num_events": sum(len(recording.events) for recording in recordings) - num_continued,
@@ -146,6 +148,7 @@ def _report(
         "budgets": [
             (
                 paths.name(recording.video),
+                _describe_parts(recording, paths),
                 [*time_budget(recording, classes)],
                 verdicts if recording.needs_review else {},
             )
@@ -153,6 +156,14 @@ def _report(
         ],
     }
     return rendered("new_recordings.html", content)
+
+
+def _describe_parts(recording: ScoredRecording, paths: SharedPaths) -> list[str]:
+    observed = {observation.video for observation in recording.observations}
+    return [
+        f"{paths.name(video)} from {clock(begin)}{'' if video in observed else ' (not observed)'}"
+        for video, begin, _ in recording.parts
+    ]
 
 
 def _list_factors(variables: ByVariable) -> list[str]:
@@ -191,7 +202,7 @@ def _timeline(
             unreviewed = recording.observed.time(subject, label, sources)
             lanes.append(Lane(name, by_lane[subject, label], observed, unreviewed))
     video = recording.video
-    return Timeline(video, Path(video), recording.seconds, lanes)
+    return Timeline(video, Path(video), recording.seconds, lanes, recording.parts)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.annotations.intervals import Span
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations.timed_events import Event, PlacedVideo
 from pipelines.events.decoding import DetectedEvent
 from pipelines.web_pages.recording_names import shorten_names
 from pipelines.web_pages.svg import LINE_PX, WIDTH_PX, Figure, text_width_px, wrap
@@ -28,6 +28,7 @@ class Timeline(NamedTuple):
     video: Path
     seconds: float
     lanes: Sequence[Lane]
+    parts: Sequence[PlacedVideo] = ()  # of a trial in several videos
 
 
 def time_ticks(seconds: float) -> dict[int, str]:

@@ -9,7 +9,7 @@ import numpy as np
 from markupsafe import Markup
 
 from pipelines.annotations.intervals import Span, without
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations.timed_events import Event, PlacedVideo
 from pipelines.classifiers.calibration import stated_percent
 from pipelines.events.decoding import DetectedEvent
 from pipelines.io.threads import in_order, num_processors
@@ -80,9 +80,17 @@ def _stills(timeline: Timeline) -> dict[str, object]:
     if is_track_file(timeline.video):
         return {"stills": "", "times": []}
     slots = [*pairwise(np.linspace(0, timeline.seconds, NUM_FRAMES + 1).tolist())]
-    still = partial(_read_still, timeline.video, STILL_SIZE)
+    still = partial(_read_still_of_parts, timeline.parts or [PlacedVideo(str(timeline.video))])
     times, frames = zip(*in_order(still, slots, num_processors()), strict=True)
     return {"stills": encoded(encode_strip(frames, STILL_SIZE)), "times": [*map(clock, times)]}
+
+
+def _read_still_of_parts(parts: Sequence[PlacedVideo], slot: Span) -> TimedFrame:
+    middle = sum(slot) / 2
+    video, begin, end = next(part for part in parts if middle <= part.end)
+    within_part = max(slot[0], begin) - begin, min(slot[1], end) - begin
+    seconds, pixels = _read_still(Path(video), STILL_SIZE, within_part)
+    return TimedFrame(begin + seconds, pixels)
 
 
 def _read_still(video: Path, size: tuple[int, int], slot: Span) -> TimedFrame:

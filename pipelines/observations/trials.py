@@ -1,0 +1,203 @@
+"""Assemble the trials that a camera has split into several videos, by a column that names them."""
+
+import re
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from itertools import chain
+from pathlib import Path, PureWindowsPath
+from typing import NamedTuple
+
+from pipelines.annotations.assumptions import Assumption
+from pipelines.annotations.observation import Observation
+from pipelines.annotations.timed_events import PlacedVideo
+from pipelines.io.errors import RECORDING_ERRORS, ConfigError, listed, option
+from pipelines.observations.chapters import join_parts
+from pipelines.observations.independence import (
+    BORIS_OBSERVATION,
+    VIDEO,
+    Cell,
+    check_column,
+    is_placeholder,
+    list_columns,
+)
+from pipelines.observations.variables import ADD_EMPTY, VariableTable, list_video_cells
+from pipelines.tracks.track_files import recordings_below
+
+ByVideo = Mapping[str, Sequence[Observation]]
+Playlist = Mapping[str, float]  # a BORIS observation's videos in order, with their stated lengths
+
+
+class Trial(NamedTuple):
+    parts: Sequence[PlacedVideo]  # on the trial's timeline
+    by_video: ByVideo  # the observed parts, each in its own time
+
+    def join(self) -> list[Observation]:
+        """Return the observations of the uncut recording, named after its first observed part."""
+        joined = join_parts((part, self.by_video.get(part.video, ())) for part in self.parts)
+        presumed = frozenset(chain(*(observation.presumed_subjects for observation in joined)))
+        return [
+            observation._replace(
+                video=joined[0].video,
+                seconds=round(self.parts[-1].end, 6),
+                presumed_subjects=presumed if observation.presumed_subjects else frozenset(),
+            )
+            for observation in joined
+        ]
+
+
+def find_trials(
+    column: str,
+    usable: ByVideo,
+    unusable: ByVideo,
+    table: VariableTable | None,
+    moved_videos: Sequence[str],
+    assumptions: list[Assumption],
+) -> tuple[list[Trial], dict[str, str]]:
+    """Return the trials, and the videos that are skipped since their trial has no timeline.
+
+    The `usable` observations are in seconds, and have their video's length.
+    """
+    by_video = {**unusable, **usable}
+    playlists = [*_list_playlists(by_video)]
+    stated_seconds = dict(chain(*(playlist.items() for playlist in playlists)))
+    if column.casefold() == BORIS_OBSERVATION and playlists:
+        cells = [(video, column, " + ".join(names)) for names in playlists for video in names]
+    else:
+        videos = {*by_video, *stated_seconds}
+        if table and table.unmatched:
+            table.match_more(sorted(videos - usable.keys()))
+            table.match_more(sorted({*moved_videos, *_list_neighbours(usable)} - videos))
+        videos.update(table.videos if table else ())
+        cells = [
+            cell
+            for name in videos
+            for cell in list_video_cells(name, by_video.get(name, ()), table)
+        ]
+        columns = list_columns(cells) | ({BORIS_OBSERVATION} if playlists else set())
+        check_column(column, columns, option("trial"), table.subject_variable if table else "")
+
+    videos_of_trials = _group_videos(cells, column)
+    assigned = set[str]().union(*videos_of_trials)
+    for video in sorted(usable.keys() - assigned):
+        videos_of_trials.append({video})
+        if column.casefold() not in (BORIS_OBSERVATION, VIDEO):
+            text = f"it has no value of {column}, so it is a trial of its own"
+            assumptions.append(Assumption("video", text, video))
+
+    trials, skipped = [], {}
+    for videos in videos_of_trials:
+        if videos.isdisjoint(usable):
+            continue
+        for playlist in playlists:  # Videos outside BORIS's time interval have no variables.
+            if playlist.keys() & by_video.keys() <= videos & assigned:
+                videos.update(playlist.keys() - assigned)
+        names = _order_parts(videos, playlists)
+        lengths = [_measure(name, usable, stated_seconds) for name in names]
+        parts = [*_place_parts(names, lengths)]
+        observed = {name: usable[name] for name in names if name in usable}
+        if observed.keys().isdisjoint(names[len(parts) :]):
+            trials.append(Trial(parts, observed))
+            text = f"this part of a trial counts as not observed. If it has no events, {ADD_EMPTY}"
+            unobserved = sorted(videos - usable.keys() - stated_seconds.keys())
+            assumptions += (Assumption("time", text, name) for name in unobserved)
+        else:
+            reason = (
+                f"its trial needs the length of {names[len(parts)]}, which is missing or damaged. "
+                f"Correct its name, repair it, or give its folder in {option('videos')}"
+            )
+            skipped |= dict.fromkeys(observed, reason)
+    return sorted(trials, key=lambda trial: [*trial.by_video]), skipped
+
+
+def _list_playlists(by_video: ByVideo) -> Iterator[Playlist]:
+    """Yield each BORIS observation of several videos, with their names in the study."""
+    sessions = defaultdict[tuple[Path, str, Sequence[tuple[str, float]]], dict[int, str]](dict)
+    for video, observations in by_video.items():
+        for part in observations:
+            if part.chapter.playlist:
+                sessions[part.file, part.name, part.chapter.playlist][part.chapter.number] = video
+    for (*_, playlist), video_by_number in sessions.items():
+        first_number, first_video = min(video_by_number.items())
+        first_folder = PureWindowsPath(playlist[first_number][0]).parent
+        for number, (name, _) in enumerate(playlist):
+            path = PureWindowsPath(name)
+            if path.parent == first_folder:  # The folder may have moved.
+                path = PureWindowsPath(first_video).with_name(path.name)
+            video_by_number.setdefault(number, path.as_posix())
+        yield {video_by_number[number]: seconds for number, (_, seconds) in enumerate(playlist)}
+
+
+def _list_neighbours(videos: Iterable[str]) -> Iterator[str]:
+    for folder in {path.parent for path in map(Path, videos) if path.is_file()}:
+        yield from (path.as_posix() for path in recordings_below(folder) if path.parent == folder)
+
+
+def _group_videos(cells: Iterable[Cell], column: str) -> list[set[str]]:
+    """Return each value's videos. Values with the same videos, as of two cages, are one trial."""
+    videos_of = defaultdict[str, set[str]](set)
+    for video, name, value in sorted(cells):
+        if name.casefold() == column.casefold() and not is_placeholder(value):
+            videos_of[value].add(video)
+    value_of: dict[str, str] = {}
+    for value, videos in videos_of.items():
+        for video in sorted(videos):
+            if videos_of[value_of.setdefault(video, value)] != videos:
+                raise ConfigError(
+                    f"{option('trial')}: expected one {column} for {video}, found "
+                    f"{listed([value_of[video], value])}. Give each video one value, or select "
+                    f"BORIS's observations with {option('observations')}"
+                )
+    return [videos_of[value] for value in dict.fromkeys(value_of.values())]
+
+
+def _order_parts(videos: Collection[str], playlists: Iterable[Playlist]) -> list[str]:
+    """Sort by name in natural order, but keep each playlist together and in its own order.
+
+    >>> _order_parts(["m_10.mp4", "M_2.mp4", "m.mp4"], [])
+    ['m.mp4', 'M_2.mp4', 'm_10.mp4']
+    """
+    positions = {video: (video, 0) for video in videos}
+    for playlist in playlists:
+        positions |= {video: (min(playlist), number) for number, video in enumerate(playlist)}
+    # A part that was not found has no folder.
+    has_folders = len({Path(video).parent for video in videos} - {Path()}) > 1
+
+    def natural_order(video: str) -> tuple[list[str | int], str, int]:
+        name, number = positions[video]
+        text = Path(name).with_suffix("").as_posix() if has_folders else Path(name).stem
+        words = re.split(r"(\d+)", text.casefold())
+        return [int(word) if word.isdecimal() else word for word in words], name, number
+
+    return sorted(videos, key=natural_order)
+
+
+def _measure(video: str, usable: ByVideo, stated_seconds: Mapping[str, float]) -> float:
+    """Return a part's length in seconds; 0 if it is unknown."""
+    from pipelines.tracks.recording_times import read_timeline  # slow to load
+
+    if video in usable:
+        return usable[video][0].seconds
+    if Path(video).is_file():
+        with suppress(*RECORDING_ERRORS):
+            return read_timeline(Path(video)).seconds
+    return stated_seconds.get(video, 0.0)
+
+
+def _place_parts(videos: Sequence[str], lengths: Sequence[float]) -> Iterator[PlacedVideo]:
+    """Place the videos end to end, as long as their lengths are known."""
+    begin = 0.0
+    for video, seconds in zip(videos, lengths, strict=True):
+        if not seconds:
+            return
+        yield PlacedVideo(video, begin, begin + seconds)
+        begin += seconds
+
+
+def report_split_observations(observations: Iterable[Observation]) -> Iterator[Assumption]:
+    if names := sorted({part.name or part.title for part in observations if part.chapter.session}):
+        text = (
+            f"BORIS observations with several videos have one budget per video: {listed(names, 2)}"
+            f". If each is one trial, set {option('trial')} to {BORIS_OBSERVATION}"
+        )
+        yield Assumption("video", text)

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from pipelines.annotations.sheets import EventFile
 from pipelines.annotations.timed_events import Event, checked, parse_seconds, seconds_text
+from pipelines.annotations.variable_columns import is_missing_value
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import CsvRow, Form, Table, read_table, write_csv_rows
 from pipelines.io.errors import DatasetError
@@ -16,6 +17,11 @@ from pipelines.video.video_files import path_cell
 
 ANSWERS = "answers.csv"
 ANSWER_COLUMNS = ("video", "start", "end", "label", "answer", "subject")
+# Legacy (0.12): the warning about its models.
+SCORED_ANSWERS = (
+    "An earlier release trained this model, and scored the answers to `motion ask` as annotations. "
+    "Its scores and verdicts may be wrong; renew them with `motion train FOLDER --force`."
+)
 _NEEDED = ANSWER_COLUMNS[:-1]
 _MEANINGS = {"yes": True, "y": True, "no": False, "n": False}
 
@@ -34,6 +40,16 @@ def read_answers(path: Path) -> list[tuple[str, Answer]]:
     """Return (recording, answer) pairs, skipping unanswered rows."""
     rows = [row for row in _read(path).rows if row.values["answer"]]
     return [(row.values["video"], _answer(path, row)) for row in rows]
+
+
+def read_answer_cells(path: Path) -> list[tuple[str, str, str]]:
+    """Return (recording, column, value) for the subject, and for added columns such as group."""
+    return [
+        (row.values["video"], column, value)
+        for row in _read(path).rows
+        for column, value in row.values.items()
+        if column not in _NEEDED and not is_missing_value(value)
+    ]
 
 
 def write_answer(path: Path, video: str, event: Event, is_yes: bool | None) -> None:

@@ -153,6 +153,10 @@ class Observation(NamedTuple):
         return not (self.events or self.chapter.extents or self.subjects or self.is_explicit)
 
     @property
+    def has_only_untimed_marks(self) -> bool:
+        return {event[:3] for event in self.events} == {(*ALWAYS, NOTHING)}
+
+    @property
     def coded_subjects(self) -> set[str]:
         return {event.subject for event in self.events if event.label != NOTHING}
 

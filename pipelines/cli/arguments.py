@@ -26,14 +26,14 @@ def seconds(text: str, may_be_zero: bool = False) -> float:
     return float(match[1]) * SECONDS[match[2]]
 
 
-def add_independent(parser: argparse.ArgumentParser) -> None:
+def add_independent(parser: argparse.ArgumentParser, default: str = "group") -> None:
     parser.add_argument(
         "--independent",
         default="",
         metavar="COLUMN",
         help="recordings that share a value of this column are one independent unit: video, "
         "subject, group, a variable, or boris_observation for annotations that span several videos "
-        "(default: group, else subject if that leaves several units, else video)",
+        f"(default: {default}, else subject if that leaves several units, else video)",
     )
 
 

@@ -58,7 +58,15 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
         "the extra [train])",
     )
     add_tiers(parser, "those of the last run, or else all")
-    add_independent(parser)
+    parser.add_argument(
+        "--folds",
+        default="",
+        metavar="COLUMN",
+        help="recordings that share a value of this column are held out together in "
+        "cross-validation: subject, a variable of the annotations, or boris_observation (default: "
+        "that of the last run, or else an event table's group)",
+    )
+    add_independent(parser, "that of the folds")
     parser.add_argument("--name", help="name of the results (default: the folder's name)")
     parser.add_argument(
         "--force", action="store_true", help="train again even if the results are up to date"
@@ -75,6 +83,7 @@ def _train(args: argparse.Namespace) -> None:
         args.network,
         args.tiers,
         args.independent,
+        args.folds,
     )
     options += ["--cores", str(num_processors())] if args.cores else []
     options += launch.RETRAIN if args.force else []
@@ -89,6 +98,7 @@ def train(
     network: bool = False,
     tiers: str | Sequence[str] = (),
     independent: str = "",
+    folds: str = "",
 ) -> "Model":
     """Train a model on a folder of videos, evaluate it, and load it.
 
@@ -106,6 +116,8 @@ def train(
         tiers: Names of the ELAN tiers to read; * is a wildcard. They are saved in `NAME.yaml`.
         independent: For recordings, the column of the independent units, as in `time_budget`. It is
             saved too, and changing it trains nothing again.
+        folds: For recordings, the column that cross-validation holds out: `subject`, a variable of
+            the annotations, or `boris_observation`. It is saved too; other folds train again.
 
     Raises:
         ConfigError: If a folder or a required package is missing.
@@ -125,6 +137,7 @@ def train(
         network,
         tiers,
         independent,
+        folds,
     )
     _run(launch.command(options))
     from pipelines.inference.model_folder import load_model
@@ -184,6 +197,7 @@ def write_settings(
     network: bool = False,
     tiers: Sequence[str] = (),
     independent: str = "",
+    folds: str = "",
 ) -> tuple[str, list[str]]:
     """Create or extend the configuration file `NAME.yaml`, keeping its existing settings.
 
@@ -214,9 +228,10 @@ def write_settings(
         settings = merged(settings, {"datasets": {name: {"tiers": [*tiers]}}})
     if unlabelled or student or network or tiers:
         _check_options(settings["datasets"][name], bool(unlabelled), student, network, tiers)
-    if independent:
-        _check_independent(settings["datasets"][name], independent)
-        settings = merged(settings, {"targets": {name: {"independent": independent}}})
+    for key, column in {"independent": independent, "folds": folds}.items():
+        if column:
+            _check_column(settings["datasets"][name], column, f"--{key}")
+            settings = merged(settings, {"targets": {name: {key: column}}})
     source = settings.get("targets", {}).get(name, {}).get("source") or [name]
     if unlabelled:
         pool = f"{name}{POOL}"
@@ -276,18 +291,21 @@ def _check_options(
         raise ConfigError(f"{root}: --network expects videos, found only track files; omit it")
 
 
-def _check_independent(dataset: Section, independent: str) -> None:
+def _check_column(dataset: Section, column: str, option: str) -> None:
     from pipelines.data.own.csv_adapter import annotated
-    from pipelines.observations.dataset_columns import check_dataset_column
+    from pipelines.observations.dataset_columns import check_dataset_column, group_by_column
 
     root = Path(dataset["root"]).expanduser()
     study = annotated(_convert_options(dataset, root))
     if not study.recordings:
         raise ConfigError(
-            f"{root}: --independent expects recordings with annotated events, found none; omit it. "
+            f"{root}: {option} expects recordings with annotated events, found none; omit it. "
             "For clips, use the column group"
         )
-    check_dataset_column(independent, study, "--independent")
+    if option == "--folds":
+        group_by_column(column, study, option)  # It also refuses a single group.
+    else:
+        check_dataset_column(column, study, option)
 
 
 def check_folders(*folders: Path | None) -> None:

@@ -4,7 +4,9 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from pipelines.annotations.intervals import merged, shared, within, without
+from msgspec.structs import replace
+
+from pipelines.annotations.intervals import merged, within, without
 from pipelines.annotations.skipped import Skipped
 from pipelines.annotations.timed_events import Event, with_length
 from pipelines.data.own.recordings import Recording, crop_mode_of, in_seconds, remove_gaps
@@ -82,21 +84,10 @@ def _training_data(
     recording: Recording, subject: str, features: StepFeatures, steps: StepSettings
 ) -> AnnotatedRecording:
     """Combine annotations with `motion ask` answers: "yes" adds an event, "no" a negative."""
-
-    def is_shown(event: Event) -> bool:
-        return crop_mode_of(recording) != "each" or event.subject == subject
-
-    events = [*filter(is_shown, recording.events)]
-    answers = [answer for answer in recording.answers if is_shown(answer.event)]
+    events = [event for event in recording.events if recording.shows(subject, event)]
+    answers = [answer for answer in recording.answers if recording.shows(subject, answer.event)]
     seconds = len(features) * steps.step_seconds
-    # An animal was observed if it has annotations, or if the recording is annotated as having no
-    # events. Answers to `motion ask` don't count.
-    is_watched = bool(events or (recording.marked and not recording.events))
-    is_watched |= recording.is_labelled(subject)
-    annotated = merged((start, seconds if end is None else end) for start, end in recording.marked)
     observed = None if recording.observed is None else recording.observed_spans(subject, seconds)
-    if observed is not None:
-        annotated = shared(annotated, observed)
     events = with_confirmed(events, [answer.event for answer in answers if answer.is_yes])
     denied = [answer.event for answer in answers if not answer.is_yes]
     labelled = with_length([*events, *denied])
@@ -108,13 +99,24 @@ def _training_data(
         features,
         recording.group,
         events,
-        annotated if is_watched else [],
+        recording.marked_spans(subject, seconds),
         denied=denied,
-        is_sampled=not is_watched,
+        is_sampled=not recording.is_watched(subject),
         path=recording.path,
         observed=observed,
         step_settings=steps,
         unobserved=unobserved,
+    )
+
+
+def without_answers(
+    recording: Recording, subject: str, crop: AnnotatedRecording
+) -> AnnotatedRecording:
+    """Return a crop with its annotations alone, as the truth of an evaluation."""
+    if not recording.answers:
+        return crop
+    return _training_data(
+        replace(recording, answers=()), subject, crop.features, crop.step_settings
     )
 
 

@@ -16,7 +16,11 @@ from pipelines.annotations.intervals import ALWAYS, merged, within, without
 from pipelines.annotations.skipped import Skipped, skipped_notes, warn_of_skipped
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.recordings import Recording, check_testable, crop_mode_of
-from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
+from pipelines.events.annotated_recordings import (
+    read_annotated_recordings,
+    sources_of,
+    without_answers,
+)
 from pipelines.events.calibration import fit_calibration, observed_detections
 from pipelines.events.decoding import DetectedEvent
 from pipelines.events.detector import DEFAULT_CALIBRATION, ENCODER, EventDetector
@@ -131,6 +135,7 @@ def main(args: LearnEvents) -> None:
         variants,
         training_digests=[video_digest(args.root / recording.path) for recording, _ in usable],
         reviewed=[recording.path for recording, _ in usable if recording.is_reviewed],
+        num_answers=sum(len(recording.answers) for recording, _ in usable),
     )
     stamp = args.stamp()
     _write_model(args.model, detector, encoder, crop_mode_of(usable[0][0]), stamp)
@@ -192,7 +197,11 @@ def _tested(
     """Yield the recordings that can be evaluated; `detected` has one entry per crop, in order."""
     for recording, by_subject in usable:
         detected_by_subject = {name: next(detected) for name in by_subject}
-        watched = {name: crop for name, crop in by_subject.items() if not crop.is_sampled}
+        watched = {
+            name: without_answers(recording, name, crop)
+            for name, crop in by_subject.items()
+            if not crop.is_sampled
+        }
         if watched:
             true = [event for crop in watched.values() for event in crop.events]
             # Detections outside the observed time can't be evaluated.
@@ -214,7 +223,8 @@ def _tested(
                 events,
                 [*watched],
                 gaps,
-            )
+                [answer.event for answer in recording.answers if answer.is_yes],
+            ).without_confirmed()
 
 
 def _unobserved(crop: AnnotatedRecording, subject: str) -> list[Event]:

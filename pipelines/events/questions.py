@@ -71,7 +71,7 @@ class Questions:
         settled: Sequence[Event],
         seconds: float = math.inf,
     ) -> None:
-        """Add a recording's candidates, except near `settled` (annotated or answered) events.
+        """Add a recording's candidates, except near `settled` (annotated, answered or marked) time.
 
         None ends after `seconds`, the length of the video.
         """

@@ -4,8 +4,9 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from pipelines.annotations.intervals import Span, merged, within, without
-from pipelines.annotations.timed_events import Event
+from pipelines.annotations.timed_events import Event, with_length
 from pipelines.events.decoding import DetectedEvent
+from pipelines.io.system import command_line
 from pipelines.observations.compare_observers import Pair
 from pipelines.observations.independence import Cell, Units
 from pipelines.observations.metrics import Tally, by_group, tally
@@ -22,6 +23,22 @@ class Tested(NamedTuple):
     subjects: Sequence[str] = ("",)  # the tracked animals; "" for the whole frame
     # Intervals in which a subject was not observed for a class, or for any if the label is "".
     unobserved: Sequence[Event] = ()
+    confirmed: Sequence[Event] = ()  # segments answered "yes" in `motion ask`
+
+    def without_confirmed(self) -> "Tested":
+        """Drop the detections of bouts that were confirmed, but not annotated.
+
+        These are no false positives, and their true boundaries are unknown. In marked time, the
+        annotations alone decide.
+        """
+        if self.annotated:
+            return self
+        found = [
+            detection
+            for detection in self.found
+            if not _overlaps(detection, self.confirmed) or _overlaps(detection, self.true)
+        ]
+        return self._replace(found=found)
 
     def by_subject(self) -> Iterator[tuple[str, list[Event], list[DetectedEvent]]]:
         for subject in self.subjects:
@@ -38,6 +55,13 @@ class Tested(NamedTuple):
         return merged(span for subject in self.subjects for span in self.judged(subject))
 
 
+def _overlaps(detection: DetectedEvent, events: Sequence[Event]) -> bool:
+    alike = (
+        e for e in events if e.label == detection.label and detection.subject in ("", e.subject)
+    )
+    return bool(within(with_length([detection.event]), merged(with_length(alike))))
+
+
 def count_minutes(tested: Sequence[Tested]) -> float:
     return sum(end - start for recording in tested for start, end in recording.evaluated) / 60
 
@@ -46,8 +70,10 @@ def classes_of(tested: Sequence[Tested]) -> list[str]:
     return sorted({event.label for one in tested for event in one.true})
 
 
-def units_of(tested: Sequence[Tested], cells: Sequence[Cell] = (), independent: str = "") -> Units:
-    return Validation(pairs_of(tested)).find_units(cells, independent)
+def units_of(
+    tested: Sequence[Tested], cells: Sequence[Cell] = (), independent: str = "", folds: str = ""
+) -> Units:
+    return Validation(pairs_of(tested)).find_units(cells, independent, folds)
 
 
 def describe_leakage(tested: Sequence[Tested], units: Units) -> str:
@@ -59,9 +85,10 @@ def describe_leakage(tested: Sequence[Tested], units: Units) -> str:
     }
     if len(parts) == units.number:
         return ""
-    remedy = f"Give each {units.kind} one value in an event table's column `group`"
-    if units.number == 1:
-        remedy = "Annotate others, with their own values in the column `group`"
+    command = command_line(["--folds", units.column])
+    remedy = f"To hold out each one whole, train with `{command}`"
+    if len({units.by_video[recording.path] for recording in tested if recording.true}) < 2:
+        remedy = f"Annotate others, and train with `{command}`"
     return (
         f"Cross-validation splits the recordings of one {units.kind} between folds, so the scores "
         f"are optimistic for new ones. {remedy}."

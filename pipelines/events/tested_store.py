@@ -24,14 +24,14 @@ class _Row(NamedTuple):
     stamp also has `track_use`, JSON that lists the track files and keypoints used and left out.
     With the video network, `variants` has the scores and speed of the compared detectors.
     `training_digests` has a sampled hash of each training recording, and `reviewed` lists those
-    whose events are corrected detections.
+    whose events are corrected detections. `num_answers` counts the answers to `motion ask`.
     """
 
     path: str  # The recording, relative to the dataset's root or absolute.
     group: str  # Recordings of one group are in the same fold.
     # `recording` (its duration), `marked` (a marked interval), `true` (an annotation),
-    # `found` (a detection), `unobserved` (not observed for this class, or for any) or `skipped`
-    # (the only row of a recording that can't be used).
+    # `found` (a detection), `unobserved` (not observed for this class, or for any), `confirmed`
+    # (a segment answered yes) or `skipped` (the only row of a recording that can't be used).
     kind: str
     start: float  # Start in seconds from the first frame.
     end: float  # End in seconds, exclusive.
@@ -54,6 +54,7 @@ def write_tested(
         rows += [_Row(*who, "marked", *span, "", "", 1.0) for span in one.annotated]
         rows += [_Row._make([*who, "true", *event, 1.0]) for event in one.true]
         rows += [_Row._make([*who, "unobserved", *gap, 1.0]) for gap in one.unobserved]
+        rows += [_Row._make([*who, "confirmed", *event, 1.0]) for event in one.confirmed]
         rows += [
             _Row._make([*who, "found", *event.event, event.probability]) for event in one.found
         ]
@@ -73,12 +74,13 @@ def read_tested(path: Path) -> list[Tested]:
             rows_by_path[row.path].append(row)
     tested = []
     for name, rows in rows_by_path.items():
-        wholes, annotated, true, detected, unobserved = (
-            [row for row in rows if row.kind == kind]
-            for kind in ("recording", "marked", "true", "found", "unobserved")
+        wholes, annotated, detected = (
+            [row for row in rows if row.kind == kind] for kind in ("recording", "marked", "found")
         )
-        true_events = [Event(row.start, row.end, row.label, row.subject) for row in true]
-        gaps = [Event(row.start, row.end, row.label, row.subject) for row in unobserved]
+        true, gaps, confirmed = (
+            [Event(row.start, row.end, row.label, row.subject) for row in rows if row.kind == kind]
+            for kind in ("true", "unobserved", "confirmed")
+        )
         spans = merged((row.start, row.end) for row in annotated)
         detected_events = [
             DetectedEvent(row.start, row.end, row.label, row.probability, row.subject)
@@ -86,7 +88,7 @@ def read_tested(path: Path) -> list[Tested]:
         ]
         seconds, group, subjects = wholes[0].end, wholes[0].group, [row.subject for row in wholes]
         tested.append(
-            Tested(name, seconds, group, true_events, spans, detected_events, subjects, gaps)
+            Tested(name, seconds, group, true, spans, detected_events, subjects, gaps, confirmed)
         )
     return tested
 
@@ -103,6 +105,12 @@ def read_track_use(tested: Path) -> TrackUse:
 
 def read_reviewed(tested: Path) -> list[str]:
     return msgspec.json.decode(read_stamp(tested).get("reviewed", "[]"), type=list[str])
+
+
+def read_num_answers(tested: Path) -> int | None:
+    """Return the number of answers trained on. Legacy (0.12): None, and they were scored too."""
+    text = read_stamp(tested).get("num_answers")
+    return None if text is None else int(text)
 
 
 def read_validation(tested: Path) -> Validation:
@@ -131,6 +139,7 @@ def encode_records(
     variants: Sequence[Variant],
     training_digests: Sequence[str],
     reviewed: Sequence[str],
+    num_answers: int = 0,
 ) -> dict[str, str]:
     """Return the entries that a training adds to the file's stamp."""
     records = {
@@ -138,5 +147,6 @@ def encode_records(
         "variants": variants,
         "training_digests": training_digests,
         "reviewed": reviewed,
+        "num_answers": num_answers,
     }
     return {key: msgspec.json.encode(record).decode() for key, record in records.items()}

@@ -22,6 +22,7 @@ from pipelines.events.tested_recordings import (
     units_of,
 )
 from pipelines.events.tested_store import (
+    read_num_answers,
     read_reviewed,
     read_skipped_recordings,
     read_tested,
@@ -35,7 +36,7 @@ from pipelines.inference.model_folder import write_model
 from pipelines.inference.trained_run import as_text
 from pipelines.io.command import Arguments, Output, run
 from pipelines.io.scores import score_text
-from pipelines.observations.independence import Cell, Units
+from pipelines.observations.independence import VIDEO, Cell, Units
 from pipelines.observations.metrics import MIN_IOU, agreement
 from pipelines.observations.validation import describe_validation
 
@@ -52,6 +53,7 @@ class ExportFinder(Arguments):
     model: Output
     cells: tuple[Cell, ...] = ()  # the subjects and variables that `tested` lacks
     independent: str = ""  # the column of the independent units
+    folds: str = ""  # the column that formed the folds, if the user chose one
 
 
 def main(args: ExportFinder) -> None:
@@ -65,7 +67,7 @@ def main(args: ExportFinder) -> None:
     arrays = safetensors.numpy.load(args.finder.read_bytes())
     detector = EventDetector.restore(arrays, classes)
     settings["step_seconds"] = detector.step_settings.step_seconds
-    units = units_of(tested, args.cells, args.independent)
+    units = units_of(tested, args.cells, args.independent, args.folds)
     settings["units"] = [*units.by_video.items()]
     member = msgspec.convert(settings, EventsConfig, strict=False)
     lengths = [event.end - event.start for one in tested for event in one.true]
@@ -88,8 +90,14 @@ def main(args: ExportFinder) -> None:
     )
     methods = [
         describe_detector(detector, member),
-        *_describe_evaluation(tested, units, validities),
+        *_describe_evaluation(tested, units, validities, args.folds),
     ]
+    if num_answers := read_num_answers(args.tested):
+        methods.append(
+            f"Training also used yes/no answers on segments that an earlier model proposed (active "
+            f"learning, n = {num_answers}). They were not evaluated; in unmarked time, detections "
+            "that overlapped a confirmed segment but no annotation were ignored."
+        )
     if reviewed := read_reviewed(args.tested):
         methods.append(
             f"In {len(reviewed)} of the recordings, the annotations were reviewed detections of an "
@@ -103,19 +111,23 @@ def main(args: ExportFinder) -> None:
 
 
 def _describe_evaluation(
-    tested: Sequence[Tested], units: Units, validities: Sequence[Validity]
+    tested: Sequence[Tested], units: Units, validities: Sequence[Validity], folds: str
 ) -> Iterator[str]:
     num_events = sum(len(recording.true) for recording in tested)
     num_groups = len({recording.group for recording in tested})
     has_groups = len({recording.group for recording in tested if recording.true}) > 1
     held_out = "whole recordings"
-    if has_groups and num_groups < len(tested):
+    if has_groups and folds.casefold() not in ("", VIDEO):
+        held_out = f"all recordings with the same {folds} together ({num_groups} groups)"
+    elif has_groups and num_groups < len(tested):
         held_out = f"whole groups of recordings ({num_groups} groups)"
     yield (
         f"The model was trained on {num_events} annotated events in {len(tested)} recordings, and "
         f"evaluated by cross-validation that held out {held_out}."
     )
     yield units.describe()
+    if describe_leakage(tested, units):
+        yield f"Recordings of one {units.kind} were in different folds."
     time_f1, event_f1, *_ = (
         "{} % (95 % confidence interval: {} to {} %)".format(*map(score_text, measured))
         for measured in agreement(tallies_of(tested, units))

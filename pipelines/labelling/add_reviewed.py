@@ -215,7 +215,9 @@ def _trim_copy(path: Path, root: Path, remaining: Mapping[Path, TimeByClass]) ->
                 start, end = map(seconds_text, event[:2])
                 rows.append(cells | {"start": start, "end": end, CLASSES: classes})
     if rows:
-        write_files({path: csv_bytes(COLUMNS, rows)}, {path: origin_of(path) or {}})
+        write_files(
+            {path: csv_bytes(table.columns, rows, table.form)}, {path: origin_of(path) or {}}
+        )
     else:
         path.unlink()
 
@@ -224,8 +226,9 @@ def _write(out: Path, added: Sequence[ScoredRecording], continued: Sequence[str]
     if not added:
         out.unlink()
         return [f"Removed {out}, since its intervals are no longer marked"]
-    rows = chain(*(_list_rows(recording, out) for recording in added))
-    write_files({out: csv_bytes(COLUMNS, rows)}, {out: {"continued": continued}})
+    rows = [row for recording in added for row in _list_rows(recording, out)]
+    columns = [*dict.fromkeys(chain(COLUMNS, *rows))]
+    write_files({out: csv_bytes(columns, rows)}, {out: {"continued": continued}})
     minutes = sum(seconds(recording.observed.time()) for recording in added) / 60
     num_events = sum(len(recording.events) for recording in added)
     videos = listed([recording.video for recording in added], 3)
@@ -273,6 +276,7 @@ def _choose_folder(options: CsvOptions) -> Path:
 def _list_rows(recording: ScoredRecording, out: Path) -> Iterator[dict[str, str]]:
     video = path_cell(relative(locate(Path(recording.video)), out.parent.resolve()))
     table = recording.observed
+    variables = dict(chain(*(part.variables.items() for part in recording.observations)))
     rows = [
         (Event(*span, NOTHING, subject), REVIEWED, classes)
         for span, classes in _list_marks(_list_time(table))
@@ -289,4 +293,5 @@ def _list_rows(recording: ScoredRecording, out: Path) -> Iterator[dict[str, str]
             status,
             classes,
         )
-        yield dict(zip(COLUMNS, cells, strict=True))
+        values = {**variables.get("", {}), **variables.get(subject, {})}  # They may form the folds.
+        yield values | dict(zip(COLUMNS, cells, strict=True))

@@ -19,6 +19,7 @@ from werkzeug.wrappers import Response
 from pipelines.annotations.annotation_table import class_key
 from pipelines.annotations.answers import ANSWERS, read_answers, write_answer
 from pipelines.annotations.assumptions import warn_of_assumptions
+from pipelines.annotations.intervals import without
 from pipelines.annotations.skipped import skipped_notes, warn_of_skipped
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.csv_adapter import annotated
@@ -147,6 +148,9 @@ class Asking:
         for subject in stored[0].subjects:
             features = np.concatenate([*self._model.detector.blocks_of(stored, subject)])
             settled = [e for e in events if e.label == self.label and subject in ("", e.subject)]
+            unobserved = recording.unobserved_spans(subject, timeline.seconds).get(self.label, ())
+            marked = without(recording.marked_spans(subject, timeline.seconds), unobserved)
+            settled += [Event(start, end, self.label) for start, end in marked if start < end]
             with self._lock:
                 self._questions.add(
                     recording.path, subject, features, settled + gaps, timeline.seconds

@@ -78,7 +78,7 @@ def join_parts(parts: Iterable[tuple[PlacedVideo, Sequence[Observation]]]) -> li
         joined += (_shift(observation, video) for observation in observations)
         for earlier, later in product(previous, current):
             joined[earlier], joined[later] = _join_bouts(
-                joined[earlier], joined[later], round(video.begin, 6)
+                joined[earlier], joined[later], video.begin
             )
         previous = current
     return [part._replace(chapter=part.chapter._replace(split_bouts=())) for part in joined]
@@ -86,12 +86,12 @@ def join_parts(parts: Iterable[tuple[PlacedVideo, Sequence[Observation]]]) -> li
 
 def _shift(observation: Observation, video: PlacedVideo) -> Observation:
     def shift(time: float) -> float:
-        return round(video.begin + time, 6)
+        return video.begin + time
 
     def shift_border(time: float) -> float:
         """Extend a rounded interval to the cut, since any unobserved time would split a bout."""
         is_at_end = shift(time) >= video.end - ROUNDING_SECONDS
-        return round(video.end, 6) if is_at_end else shift(time)
+        return video.end if is_at_end else shift(time)
 
     return observation.retimed(shift_border)._replace(events=observation.retimed(shift).events)
 

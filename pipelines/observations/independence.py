@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Mapping
 from itertools import chain
 from typing import NamedTuple
 
+from pipelines.annotations.annotation_table import one_spelling
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.variable_columns import is_missing_value
 from pipelines.io.errors import ConfigError, listed, option
@@ -25,6 +26,7 @@ class Units(NamedTuple):
     column: str = VIDEO
     alternatives: Mapping[str, int] = {}  # if the column was assumed: those with another number
     placeholders: tuple[str, ...] = ()  # the column's texts that were read as no value, such as NA
+    lookalikes: tuple[str, ...] = ()  # pairs of its values that differ only in case or spaces
 
     @property
     def number(self) -> int:
@@ -47,11 +49,20 @@ class Units(NamedTuple):
                 f"{listed(self.placeholders)} in {self.column} is read as a missing value, and "
                 "joins no recordings. If it is a name, choose another."
             )
+        if self.lookalikes:
+            notes.append(
+                f"In {self.column}, {listed(self.lookalikes, 3)} count as different units. If they "
+                "are the same, spell them alike."
+            )
         return " ".join(notes)
 
 
-def find_units(videos: Iterable[str], cells: Iterable[Cell], independent: str = "") -> Units:
+def find_units(
+    videos: Iterable[str], cells: Iterable[Cell], independent: str = "", default: str = GROUP
+) -> Units:
     """Join the recordings that share a value of the column `independent`, whose case is ignored.
+
+    Without it, the column is `default` if that has values, else the subject or the video.
 
     >>> cells = [("a", "subject", "m1"), ("b", "subject", "m1"), ("c", "subject", "m2")]
     >>> find_units("abc", cells)[:3]
@@ -62,10 +73,10 @@ def find_units(videos: Iterable[str], cells: Iterable[Cell], independent: str = 
     videos = {*videos}
     columns = _index_columns(cell for cell in cells if cell[0] in videos)
     by_column = {name: _make_units(videos, name, column) for name, column in columns.items()}
+    spellings = {name.casefold(): name for name in columns}
     if independent:
-        spellings = {name.casefold(): name for name in columns}
         return by_column[spellings.get(independent.casefold(), VIDEO)]
-    units = by_column[_choose_default(columns)]
+    units = by_column[_choose_default(columns, spellings.get(default.casefold(), VIDEO))]
     alternatives = {
         name: other.number for name, other in by_column.items() if other.number != units.number
     }
@@ -120,9 +131,9 @@ def _index_columns(cells: Iterable[Cell]) -> dict[str, Column]:
     return {**columns, VIDEO: {}}
 
 
-def _choose_default(columns: Mapping[str, Column]) -> str:
-    if _count_components(columns.get(GROUP, {})):
-        return GROUP
+def _choose_default(columns: Mapping[str, Column], preferred: str) -> str:
+    if _count_components(columns[preferred]):
+        return preferred
     if _count_components(columns.get(SUBJECT, {})) > 1:
         return SUBJECT
     return VIDEO
@@ -131,7 +142,12 @@ def _choose_default(columns: Mapping[str, Column]) -> str:
 def _make_units(videos: Collection[str], name: str, column: Column) -> Units:
     by_video = {video: video for video in sorted(videos)} | _join(column)
     placeholders = tuple(sorted(filter(is_placeholder, column)))
-    units = Units(name, by_video, name, placeholders=placeholders)
+    lookalikes = tuple(
+        f"{value} and {usual}"
+        for value, usual in one_spelling(sorted(column.keys() - placeholders)).items()
+        if by_video[min(column[value])] != by_video[min(column[usual])]
+    )
+    units = Units(name, by_video, name, placeholders=placeholders, lookalikes=lookalikes)
     if units.number == len(videos):
         return units._replace(kind="recording")
     if name == SUBJECT:

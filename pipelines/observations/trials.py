@@ -35,6 +35,8 @@ class Trial(NamedTuple):
     def join(self) -> list[Observation]:
         """Return the observations of the uncut recording, named after its first observed part."""
         joined = join_parts((part, self.by_video.get(part.video, ())) for part in self.parts)
+        # A rounding error of the sums could move an event into the previous bin.
+        joined = [observation.retimed(lambda time: round(time, 6)) for observation in joined]
         presumed = frozenset(chain(*(observation.presumed_subjects for observation in joined)))
         return [
             observation._replace(

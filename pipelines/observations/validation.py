@@ -19,19 +19,27 @@ class Validation(msgspec.Struct, frozen=True):
     pairs: Sequence[Pair] = ()  # Annotations and cross-validated detections of each animal.
     training_digests: Sequence[str] = ()  # Sampled hashes of the training recordings.
 
-    def find_units(self, cells: Sequence[Cell] = (), independent: str = "") -> Units:
-        """Return the independent units. Subjects in `cells` replace the names of the tracks."""
+    def find_units(
+        self, cells: Sequence[Cell] = (), independent: str = "", folds: str = ""
+    ) -> Units:
+        """Return the independent units, by default from the column that formed the folds.
+
+        Subjects in `cells` replace the names of the tracks. With `folds`, they have the groups too.
+        """
         named = {video for video, column, _ in cells if column == SUBJECT}
-        cells = [*cells]
         # In training, a recording's group defaults to its name.
-        stated_groups = {pair.group for pair in self.pairs if pair.group != pair.video}
+        groups = {pair.group for pair in self.pairs if pair.group != pair.video and not folds}
+        if groups and not independent:  # A variable called Group has formed no folds.
+            cells = [cell for cell in cells if cell[1].casefold() != GROUP]
+        cells = [*cells]
         for pair in self.pairs:
-            if pair.group in stated_groups:
+            if pair.group in groups:
                 cells.append((pair.video, GROUP, pair.group))
             if pair.video not in named:
                 subjects = {pair.subject, *(event.subject for event in pair.first)}
                 cells += [(pair.video, SUBJECT, subject) for subject in subjects]
-        return find_units((pair.video for pair in self.pairs), cells, independent)
+        videos = (pair.video for pair in self.pairs)
+        return find_units(videos, cells, independent, GROUP if groups else folds)
 
     def summarise(
         self, criterion: BoutCriterion = NO_CRITERION, units: Units | None = None

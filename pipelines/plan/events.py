@@ -9,6 +9,7 @@ from pathlib import Path
 
 import msgspec
 
+from pipelines.annotations.answers import SCORED_ANSWERS
 from pipelines.data.listing_cache import read_cache, write_cache
 from pipelines.data.own.recordings import (
     Recording,
@@ -22,11 +23,16 @@ from pipelines.features.step_source import COMMAND, FOLDER, StepSource
 from pipelines.features.track_use import describe_track_use
 from pipelines.inference.paths import video_paths
 from pipelines.io.atomic import write_text
-from pipelines.io.errors import ConfigError, not_among
+from pipelines.io.errors import ConfigError, ContractError, not_among
 from pipelines.io.file_identity import file_state
 from pipelines.io.provenance import results_version
-from pipelines.observations.dataset_columns import check_dataset_column, list_extra_cells
-from pipelines.observations.independence import GROUP, SUBJECT
+from pipelines.observations.dataset_columns import (
+    check_dataset_column,
+    group_by_column,
+    list_all_cells,
+    list_extra_cells,
+)
+from pipelines.observations.independence import SUBJECT
 from pipelines.plan.classifiers import encoder_path, looks_encoder, looks_precision, without_looks
 from pipelines.plan.datasets import RESULTS, blaming
 from pipelines.plan.legacy_recordings import earlier_forms
@@ -69,14 +75,50 @@ def unit_settings(plan: Plan, target: str, has_alternatives: bool) -> Section:
     dataset = plan.datasets.annotated(plan.dataset(target))
     independent = plan.settings.targets[target]["independent"]
     check_dataset_column(independent, dataset, f"targets.{target}.independent")
-    deciding = {independent.casefold()} if independent else {GROUP, SUBJECT}
+    folds = plan.settings.targets[target]["folds"]
+    deciding = {independent.casefold()} if independent else {folds.casefold(), SUBJECT}
+    study_cells = list_all_cells(dataset) if folds else list_extra_cells(dataset)
     cells = [
         [video, column, value]
-        for video, column, value in sorted({*list_extra_cells(dataset)})
+        for video, column, value in sorted({*study_cells})
         if has_alternatives or column.casefold() in deciding
     ]
-    settings = {"independent": independent, "cells": cells}
+    settings = {"independent": independent, "folds": folds, "cells": cells}
     return {key: value for key, value in settings.items() if value}
+
+
+@cache
+def warn_of_outdated_models(plan: Plan, target: str) -> None:
+    if not plan.datasets.is_main_process:
+        return
+    fast_model = RESULTS / f"{target}_fast"
+    if not has_network(plan, target) and (fast_model / "config.json").exists():
+        log.warning(
+            f"{fast_model} is no longer updated, and keeps its former classes and training data. "
+            "Delete it, or train with --network"
+        )
+    if _has_scored_answers(plan, target) and _is_trained_on(target, _annotated(plan, target)):
+        log.warning(f"{target}: {SCORED_ANSWERS}")
+
+
+def _has_scored_answers(plan: Plan, target: str) -> bool:
+    """Legacy (0.12): return whether a model with answers is from then, and is not being forced."""
+    tested = RESULTS / "events" / target / "tested.parquet"
+    has_answers = any(one.answers for one in plan.datasets.recordings(plan.dataset(target)))
+    if not has_answers or not tested.exists() or plan.rules.is_forced("learn_events"):
+        return False
+    from pipelines.events.tested_store import read_num_answers  # slow to load
+
+    with suppress(ValueError, ContractError):  # The job that reads a damaged file reports it.
+        return read_num_answers(tested) is None
+    return False
+
+
+def _is_trained_on(target: str, recordings: Sequence[Recording]) -> bool:
+    with suppress(OSError, ValueError, KeyError):
+        trained = Stage.read(SETTINGS_FOLDER / "learn_events" / target / SETTINGS).settings
+        return bool(trained["recordings"] == scratch_file(msgspec.json.encode(recordings).decode()))
+    return False
 
 
 def describe_recordings(plan: Plan, dataset: str) -> Stage:
@@ -350,7 +392,22 @@ def _annotated(plan: Plan, target: str) -> Sequence[Recording]:
         )
     with blaming(f"datasets.{dataset}"):
         check_testable(plan.datasets.recordings(dataset))
-    recordings = [one for one in plan.datasets.recordings(dataset) if one.has_annotations]
+    study = plan.datasets.annotated(dataset)
+    recordings = [one for one in study.recordings if one.has_annotations]
+    if column := plan.settings.targets[target]["folds"]:
+        recordings, warnings = group_by_column(column, study, f"targets.{target}.folds")
+        for warning in warnings if plan.datasets.is_main_process else ():
+            log.warning("%s", warning)
+    elif study.grouped_by_answers and _has_scored_answers(plan, target):
+        # Legacy (0.12): it ignored the answers' groups, and its models stay until they are forced.
+        ungrouped = [
+            msgspec.structs.replace(one, group=one.path)
+            if one.path in study.grouped_by_answers
+            else one
+            for one in recordings
+        ]
+        if _is_trained_on(target, [*_with_own_boxes(plan, target, ungrouped)]):
+            recordings = ungrouped
     return [*_with_own_boxes(plan, target, recordings)]
 
 
@@ -358,12 +415,8 @@ def _with_own_boxes(
     plan: Plan, target: str, recordings: Sequence[Recording]
 ) -> Iterator[Recording]:
     """Replace the digest of a folder's file of boxes by that of each recording's rows."""
-    root, is_in_model = Path(plan.root(plan.dataset(target))), False
-    with suppress(OSError, ValueError, KeyError):  # Legacy (0.11): its features may be deleted.
-        trained = Stage.read(SETTINGS_FOLDER / "learn_events" / target / SETTINGS).settings
-        is_in_model = trained["recordings"] == scratch_file(
-            msgspec.json.encode(recordings).decode()
-        )
+    root = Path(plan.root(plan.dataset(target)))
+    is_in_model = _is_trained_on(target, recordings)  # Legacy (0.11): its features may be deleted.
     for one in recordings:
         if one.tracks and Path(one.tracks.path).name == FOLDER_BOXES:
             digest = _legacy_boxes(plan).digest(

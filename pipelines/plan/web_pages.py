@@ -7,7 +7,12 @@ from pipelines.data.own.csv_adapter import table_path
 from pipelines.io.errors import ConfigError
 from pipelines.plan.classifiers import features_folder, without_looks
 from pipelines.plan.evaluation import teacher_of
-from pipelines.plan.events import has_network, has_recordings, unit_settings
+from pipelines.plan.events import (
+    has_network,
+    has_recordings,
+    unit_settings,
+    warn_of_outdated_models,
+)
 from pipelines.plan.flow import extract_flow
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import batched_runs, compared, learned
@@ -34,6 +39,7 @@ def build_page(plan: Plan, target: str) -> Stage:
                 "detector has no student; remove that key"
             )
         root, tested = plan.root(plan.dataset(target)), f"results/events/{target}/tested.parquet"
+        warn_of_outdated_models(plan, target)
         # Requesting the report also exports the model.
         files = [tested, f"results/{target}_model/config.json"]
         settings: Section = {"tested": tested, "target": target, "root": root}
@@ -44,7 +50,7 @@ def build_page(plan: Plan, target: str) -> Stage:
             settings["fast_tested"] = f"results/events/{target}/fast/tested.parquet"
             files += [settings["fast_tested"], f"results/{target}_fast/config.json"]
         return Stage(settings, command="build_recording_page", files=files, content=root)
-    for key in ("network", "independent"):
+    for key in ("network", "independent", "folds"):
         if plan.settings.targets[target][key]:
             raise ConfigError(
                 f"targets.{target}.{key}: expected recordings with annotated events, found clips; "

@@ -18,7 +18,7 @@ RETRAIN = (
     *("--forcerun", "probe_videos", "decode_frames", "describe_motion", "describe_looks"),
     *("encode_videos", "learn_classifiers", "classify_videos", "learn_events"),
     *("label_with_teacher", "export_model", "train_student", "finetune", "pretrain"),
-    *("train_teacher", "self_train", "distill_motion", "train_supervised"),
+    *("train_teacher", "self_train", "distill_motion", "train_supervised", "learn_fast_detector"),
 )
 
 

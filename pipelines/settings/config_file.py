@@ -75,8 +75,11 @@ class TargetConfig(Config):
     # For recordings: add the video network to the detector, and write results/{target}_fast.
     network: bool = False
     # For recordings: the column whose values are the independent units of confidence intervals. If
-    # empty, `group`, else `subject` if that leaves several units, else `video`.
+    # empty, that of the folds, else `subject` if that leaves several units, else `video`.
     independent: str = ""
+    # For recordings: those that share a value of this column are in one cross-validation fold. If
+    # empty, the column `group` of an event table.
+    folds: str = ""
     # A pretrained encoder to evaluate as a frozen baseline: a model name on huggingface.co
     # (facebook/vjepa2-vitl-fpc64-256) or a local folder.
     encoder: str = ""

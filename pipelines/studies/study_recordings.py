@@ -201,6 +201,8 @@ def _extend_passes(
         for observation in recording.observations:
             coding_pass = pass_of_file[observation.file]
             coded[coding_pass] |= classes_by_file[observation.file]
+            if observation.has_only_untimed_marks and not classes_by_file[observation.file]:
+                continue  # A list of the marked recordings is no pass, and covers all behaviours.
             if len(recording.files) > 1 and not observation.review:
                 gaps = observation.unobserved
                 delegated[coding_pass] |= {label for label in gaps if ALWAYS in gaps[label]}

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from pipelines.annotations import intervals
-from pipelines.annotations.answers import ANSWERS
+from pipelines.annotations.answers import ANSWERS, SCORED_ANSWERS
 from pipelines.annotations.skipped import skipped_notes
 from pipelines.annotations.timed_events import Event, with_length
 from pipelines.events.tested_recordings import (
@@ -22,6 +22,7 @@ from pipelines.events.tested_recordings import (
 )
 from pipelines.events.tested_store import (
     Variant,
+    read_num_answers,
     read_reviewed,
     read_skipped_recordings,
     read_tested,
@@ -62,6 +63,7 @@ class BuildRecordingPage(Arguments):
     fast_tested: Path | None = None  # like `tested`, for the fast model
     cells: tuple[Cell, ...] = ()  # the subjects and variables that `tested` lacks
     independent: str = ""  # the column of the independent units
+    folds: str = ""  # the column that formed the folds, if the user chose one
 
 
 @as_command()
@@ -69,7 +71,7 @@ def main(args: BuildRecordingPage) -> None:
     tested = read_tested(args.tested)
     classes, reviewed = classes_of(tested), read_reviewed(args.tested)
     shown = tested[:: -(-len(tested) // MAX_RECORDINGS)]
-    units = units_of(tested, args.cells, args.independent)
+    units = units_of(tested, args.cells, args.independent, args.folds)
     on_units = [*filter(None, [units.describe_assumption(), describe_leakage(tested, units)])]
     agreement = metrics.agreement(tallies_of(tested, units))
     validation = read_validation(args.tested)
@@ -94,9 +96,15 @@ def main(args: BuildRecordingPage) -> None:
         "num_events": sum(len(one.true) for one in tested),
         "notes": [
             *skipped_notes(skipped),
-            *notes(tested, classes, Path(f"{args.target}.yaml"), reviewed, args.independent),
+            *notes(
+                tested,
+                classes,
+                Path(f"{args.target}.yaml"),
+                reviewed,
+                args.independent or args.folds,
+            ),
             *on_units,
-            *on_answers(args.root),
+            *on_answers(args.root, read_num_answers(args.tested)),
         ],
         "num_reviewed": len(reviewed),
         "change": compare_with_previous(args.out, tested, units),
@@ -171,8 +179,8 @@ def notes(
         lines.append(
             f"Recordings that are their own group: {num_ungrouped} of {len(tested)}. If they share "
             "a person, animal or camera with others, these metrics are optimistic for new ones, "
-            "and their intervals may be too narrow: give those recordings the same group in the "
-            "event table."
+            "and their intervals may be too narrow: name the column that they share in --folds, "
+            "or give them the same group in the event table."
         )
     counts = {name: sum(e.label == name for one in tested for e in one.true) for name in classes}
     few = [f"{name} ({count})" for name, count in counts.items() if count < FEW_EVENTS]
@@ -184,9 +192,11 @@ def notes(
     return lines
 
 
-def on_answers(root: Path) -> list[str]:
+def on_answers(root: Path, num_answers: int | None = None) -> list[str]:
     """Return a note that answers to `motion ask` are not evaluated, if there are any."""
-    if not (root / ANSWERS).is_file():
+    if num_answers is None and (root / ANSWERS).is_file():
+        return [SCORED_ANSWERS]
+    if not num_answers:
         return []
     return [
         f"The model was also trained on your answers in {root / ANSWERS}. This report counts only "

@@ -51,7 +51,8 @@ def _compare(
             common = new._replace(
                 annotated=annotated, unobserved=[*old.unobserved, *new.unobserved]
             )
-            before.append(common._replace(found=old.found))
+            found = new._replace(found=old.found).without_confirmed().found
+            before.append(common._replace(found=found))
             after.append(common)
     old_tallies, new_tallies = tallies_of(before, units), tallies_of(after, units)
     if not any(counts.true_events.any() for counts in new_tallies):

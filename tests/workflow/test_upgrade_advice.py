@@ -2,11 +2,14 @@
 
 import json
 import os
+import shutil
 
 import pandas as pd
 import pytest
 
+from pipelines.events.tested_store import read_tested, write_tested
 from pipelines.io.file_identity import digest_of
+from pipelines.io.parquet import read_stamp
 from tests.pose_recordings import FPS, write_annotated
 from tests.workflow.test_recordings import write_recording
 
@@ -18,6 +21,7 @@ CLIPS = ("hug/a", "hug/b", "hug/c", "kick/d", "kick/e", "kick/f")
 def train(work, *options):
     answer = work.execute(["pipelines.cli.main", "train", *options])
     assert answer.returncode == 0, answer.stdout
+    return answer.stdout
 
 
 def times(work, *paths):
@@ -43,6 +47,39 @@ def test_force_trains_a_finished_event_detector_again(workspace):
     assert after[1] == before[1]
     benchmark = pd.read_csv(work.folder / "benchmarks/events/learn_events/cage.tsv", sep="\t")
     assert benchmark["s"][0] > 0
+
+
+def test_a_detector_that_0_12_trained_on_answers_is_renewed_by_force(workspace):
+    work = workspace()
+    root, tested = work.folder / "cage", work.folder / "results/events/cage/tested.parquet"
+    for name in "abc":
+        write_recording(root / f"{name}.avi", 5, 10)
+    (root / "events.csv").write_text(
+        "video,start,end,label,group,litter\na.avi,5,10,run,x,1\nb.avi,5,10,run,y,2\n"
+    )
+    answers = "video,start,end,label,answer,group\na.avi,12,14,run,yes,\nc.avi,6,8,run,yes,"
+    (root / "answers.csv").write_text(answers)
+    train(work, "cage")
+    # Release 0.12 did not count the answers, and ignored their group.
+    stamp, (saved,) = read_stamp(tested), times(work, tested)
+    del stamp["num_answers"]
+    write_tested(tested, read_tested(tested), stamp)
+    os.utime(tested, ns=(saved, saved))
+    (root / "answers.csv").write_text(answers + "x")
+
+    assert "--force" in train(work, "cage")
+    assert times(work, tested) == [saved]
+
+    train(work, "cage", "--force")
+    card = work.folder / "results/cage_model/README.md"
+    assert all(fact in card.read_text() for fact in ("2 annotated events", "answers"))
+
+    shutil.copytree(card.parent, work.folder / "results/cage_fast")
+    printed = train(work, "cage", "--folds", "litter")
+    assert "--force" not in printed
+    assert "cage_fast is no longer" in printed
+    assert "same litter" in card.read_text()
+    assert "folds: litter" in (work.folder / "cage.yaml").read_text()
 
 
 def test_a_detector_of_labels_by_frame_from_0_6_is_trained_again_only_by_force(workspace):

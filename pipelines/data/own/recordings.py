@@ -17,7 +17,7 @@ import msgspec
 from msgspec.structs import replace
 
 from pipelines.annotations.annotation_table import class_key, is_generated
-from pipelines.annotations.answers import ANSWERS, Answer, read_answers
+from pipelines.annotations.answers import ANSWERS, Answer, read_answer_cells, read_answers
 from pipelines.annotations.assumptions import Assumption, warn_of_assumptions
 from pipelines.annotations.event_files import is_event_file
 from pipelines.annotations.intervals import (
@@ -109,6 +109,29 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
         names = self.tracks.names if self.tracks else {}
         return any(names.get(subject) == track for subject, *_ in self.observed or ())
 
+    def is_watched(self, subject: str) -> bool:
+        """Return whether an animal has annotations, or the recording is marked as without events.
+
+        Answers to `motion ask` don't count, nor does a row from 0 to 0 s that gives their group.
+        """
+        if self.is_labelled(subject):
+            return True
+        if self.events:
+            return any(self.shows(subject, event) for event in self.events)
+        return any(start != end or not self.answers for start, end in self.marked)
+
+    def shows(self, subject: str, event: Event) -> bool:
+        """Return whether an event is in the crop of a subject."""
+        return crop_mode_of(self) != "each" or event.subject == subject
+
+    def marked_spans(self, subject: str, seconds: float) -> list[Span]:
+        if not self.is_watched(subject):
+            return []
+        spans = merged((start, seconds if end is None else end) for start, end in self.marked)
+        if self.observed is None:
+            return spans
+        return shared(spans, self.observed_spans(subject, seconds))
+
     @property
     def has_annotations(self) -> bool:
         return bool(self.events or self.marked or self.answers)
@@ -128,6 +151,9 @@ class AnnotatedDataset(NamedTuple):
     unread: Mapping[Path, Unread] = {}
     assumptions: Sequence[Assumption] = ()  # of the study, without those on time
     remarks: Sequence[str] = ()  # messages that only concern training
+    # What the answers say of recordings without events: (path, column, value).
+    answer_cells: Sequence[tuple[str, str, str]] = ()
+    grouped_by_answers: Collection[str] = ()  # the recordings whose group only these state
 
 
 def read_annotated(root: Path, options: CsvOptions, table: Path) -> AnnotatedDataset:
@@ -160,6 +186,9 @@ def _read(
         return AnnotatedDataset()
     selection = Selection(tiers=options.tiers or ())
     study = read_study(StudySource(path, selection, options.frame_rate, dataset=root))
+    parts = [part for source in study.recordings.values() for part in source.observations]
+    if parts and not study.invalid and all(part.has_only_untimed_marks for part in parts):
+        return AnnotatedDataset(unread=study.unread)  # a list of background clips
     # Pose tables without a recording are reported by the check of track files, not here.
     missing = {
         name
@@ -180,6 +209,14 @@ def _read(
     recordings = [_make_recording(root, path, by_path[path], options) for path in paths]
     answer_tables = [*filter(is_answers_table, files)]
     recordings, on_answers = _add_answers(recordings, answer_tables, study.dataset_index)
+    cells = _read_answer_cells(recordings, answer_tables, study.dataset_index)
+    ungrouped = {one.path for one in recordings if one.group == one.path}
+    groups = {
+        path: value
+        for path, column, value in cells
+        if column.casefold() == "group" and path in ungrouped
+    }
+    recordings = [replace(one, group=groups.get(one.path, one.group)) for one in recordings]
     recordings, on_tracks = _add_tracks(root, recordings, by_path)
     classes = sorted({event.label for recording in recordings for event in recording.events})
     tables = {path: tabulate_observed(by_path[path], classes) for path in paths}
@@ -190,7 +227,14 @@ def _read(
     on_tracks += _report_pooled_animals(recordings, tables, classes)
     remarks = [*on_tracks, *on_answers, *(f"Skipped: {error}" for error in errors)]
     return AnnotatedDataset(
-        recordings, sources, sorted(missing), study.unread, study.assumptions, remarks
+        recordings,
+        sources,
+        sorted(missing),
+        study.unread,
+        study.assumptions,
+        remarks,
+        cells,
+        {*groups},
     )
 
 
@@ -346,6 +390,18 @@ def _add_answers(
             remark += f"; {len(rows) - len(usable)} more are about missing videos or classes"
         remarks.append(remark)
     return [replace(one, answers=tuple(answers[one.path])) for one in recordings], remarks
+
+
+def _read_answer_cells(
+    recordings: Sequence[Recording], tables: Sequence[Path], index: RecordingIndex
+) -> list[tuple[str, str, str]]:
+    paths = {one.path for one in recordings if one.answers and not one.events}
+    cells = []
+    for table in tables if paths else ():
+        rows = read_answer_cells(table)
+        fits = index.fit((video for video, *_ in rows), table)
+        cells += [(fits[video].path, name, value) for video, name, value in rows if video in fits]
+    return [cell for cell in dict.fromkeys(cells) if cell[0] in paths]
 
 
 def _add_tracks(

@@ -83,7 +83,8 @@ def test_answers_about_unannotated_video_become_training_data(args, served, tmp_
 
 
 @pytest.mark.slow
-def test_no_question_is_about_time_without_frames(args):
+def test_no_question_is_about_marked_time_or_time_without_frames(args):
+    Path(args[1].root, "marks.csv").write_text("video,start,end,label\nnew.avi,6,16,nothing\n")
     numbers = [*range(40), *range(640, 680)]
     write_moving_square(Path(args[1].root, "night.mp4"), numbers, numbers)
     asking = prepare(*args)
@@ -93,6 +94,9 @@ def test_no_question_is_about_time_without_frames(args):
     asked = [event for video, event in asking._questions.likeliest(100) if video == "night.mp4"]
     assert asked
     assert not within(asked, [(4.5, 63.5)])
+    asked = [event for video, event in asking._questions.likeliest(100) if video == "new.avi"]
+    assert asked
+    assert not within(asked, [(6.2, 16)])
 
 
 def test_motion_ask_passes_on_its_arguments(tmp_path, monkeypatch):

@@ -206,6 +206,13 @@ def test_a_group_without_values_is_not_the_default(mice):
     assert count_units(mice, mice.assign(group="NA"))["groom", "total"] == 3
 
 
+def test_values_that_differ_in_case_stay_apart_and_are_named():
+    units = find_units("12", [("1", "id", "M1"), ("2", "id", "m1")], "id")
+
+    assert units.number == 2
+    assert {"M1", "m1"} <= {*units.describe_assumption().split()}
+
+
 def test_a_value_is_not_split(mice):
     grouped = mice.assign(group="room 1 | " + mice["subject"])
 
@@ -289,7 +296,7 @@ def test_a_unit_in_several_folds_is_reported(groups, is_split):
     ]
     units = tested_recordings.units_of(tested, independent="subject")
 
-    assert ("`group`" in tested_recordings.describe_leakage(tested, units)) == is_split
+    assert ("--folds subject" in tested_recordings.describe_leakage(tested, units)) == is_split
 
 
 @pytest.mark.parametrize("column", ["subject", "Mouse"])

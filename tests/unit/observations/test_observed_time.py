@@ -12,6 +12,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from pipelines import time_budget
 from pipelines.annotations.event_files import read_annotations
 from pipelines.annotations.timed_events import Event
 from pipelines.cli.main import build_parser, main
@@ -26,7 +27,7 @@ from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.observations.time_budget import budget_bytes, budget_rows
 from pipelines.settings.datasets import CsvOptions
 from tests.annotation_files import events_of
-from tests.films import greys, write_film
+from tests.films import greys, write_film, write_moving_square
 
 STATES = ("groom", "rest", "walk", "A", "a")
 
@@ -146,6 +147,26 @@ def test_an_animal_is_not_observed_in_the_trials_of_strangers(caplog, words, row
     )
     assert [key.removesuffix(" groom") for key in budget(path, *words)] == rows
     assert ("--zeros" in caplog.text) != ("--zeros" in words)
+
+
+def test_listing_the_animals_beside_a_shared_stimulus_gives_the_right_zeros():
+    rows = ["video,start,end,label,subject", "m1.avi,0,1,sniff,M1"]
+    for mouse in ("M1", "M2"):
+        video = write_moving_square(Path(f"{mouse.lower()}.avi"), range(20), range(20))
+        rows += [f"{video},,,nothing,{name}" for name in (mouse, "stimulus")]
+        rows.append(f"{video},1,2,sniff,stimulus")
+    Path("events.csv").write_text("\n".join(rows))
+
+    mice = time_budget("events.csv").query("subject != 'stimulus'")
+
+    assert mice[["subject", "events"]].to_numpy().tolist() == [["M1", 1], ["M2", 0]]
+
+
+def test_an_unknown_title_of_the_videos_gets_advice_on_columns():
+    Path("scores.csv").write_text("media_file_path,behavior,start,end\nday1.mp4,swim,1,3\n")
+
+    with pytest.raises(DatasetError, match="column video"):
+        time_budget("scores.csv")
 
 
 def test_a_bout_across_videos_counts_where_it_starts(caplog):

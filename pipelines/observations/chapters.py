@@ -6,6 +6,7 @@ from itertools import pairwise, product
 
 from pipelines.annotations.observation import Observation
 from pipelines.annotations.timed_events import Event, PlacedVideo
+from pipelines.features.step_settings import STEP_SECONDS
 from pipelines.io.errors import listed, option
 from pipelines.observations.scored_recording import ROUNDING_SECONDS, ScoredRecording
 
@@ -17,6 +18,8 @@ _EDGE_SECONDS = 0.5
 _ROUNDING_SECONDS = 1.0
 # Two pieces this close across a cut are one bout. A player stops one frame before the video's end.
 _CUT_SECONDS = 0.05
+# A detector may omit a video's last, incomplete time step.
+_DETECTED_CUT_SECONDS = STEP_SECONDS - 0.001
 
 
 def whole_bouts(
@@ -108,8 +111,8 @@ def _join_bouts(
             if bout.start < 0
         ]
     else:
-        tolerance = _CUT_SECONDS
-        bouts = sorted(event for event in later.events if cut <= event.start <= cut + tolerance)
+        tolerance = _DETECTED_CUT_SECONDS if earlier.is_detected else _CUT_SECONDS
+        bouts = sorted(event for event in later.events if cut <= event.start <= cut + _CUT_SECONDS)
     before, after = [*earlier.events], [*later.events]
     for bout in bouts:
         resumed = max(bout.start, cut)

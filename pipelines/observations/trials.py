@@ -87,7 +87,7 @@ def find_trials(
             text = f"it has no value of {column}, so it is a trial of its own"
             assumptions.append(Assumption("video", text, video))
 
-    trials, skipped = [], {}
+    trials, skipped = [], dict[str, str]()
     for videos in videos_of_trials:
         if videos.isdisjoint(usable):
             continue

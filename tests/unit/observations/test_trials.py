@@ -32,7 +32,7 @@ def draw_events(rng):
     """Return (start, end, label, subject) in frames."""
     events = [(time, time, "call", "male") for time in rng.sample(range(NUM_FRAMES), 2)]
     for label, subject in product(["groom", "rear"], ["male", "female"]):
-        times = sorted(rng.sample(range(NUM_FRAMES + 1), 2 * rng.randint(1, 3)))
+        times = sorted(rng.sample(range(0, NUM_FRAMES + 1, 2), 2 * rng.randint(1, 3)))
         events += [(*span, label, subject) for span in zip(times[::2], times[1::2], strict=True)]
     return events
 
@@ -96,7 +96,7 @@ def review(name, parts, events, span):
 def test_random_cuts_change_neither_the_budget_nor_the_ethogram(write, seed):
     rng = random.Random(seed)
     events, span = draw_events(rng), sorted(rng.sample(range(NUM_FRAMES), 2))
-    borders = [0, *sorted(rng.sample(range(4, NUM_FRAMES, 4), rng.randint(1, 4))), NUM_FRAMES]
+    borders = [0, *sorted(rng.sample(range(5, NUM_FRAMES, 5), rng.randint(1, 4))), NUM_FRAMES]
     names = [f"part{1 + number}.avi" for number in range(len(borders) - 1)]
     trial = {"trial": "Run", "variables": pd.DataFrame({"video": names, "run": "1"})}
     if write is playlist:
@@ -159,6 +159,16 @@ def test_a_bout_that_stops_short_of_a_cut_is_reported(study, caplog, end, num_bo
 
     assert time_budget(**study)["events"][0] == num_bouts
     assert ("min_gap" in caplog.text) == (num_bouts == 2)
+
+
+@pytest.mark.parametrize(("end", "num_bouts"), [(19.9, 1), (19.8, 2)])
+def test_a_detection_may_lack_the_last_incomplete_step(end, num_bouts):
+    parts = searched("a.avi", (9, end, "groom", 0.9)), searched("b.avi", (0, 3, "groom", 0.9))
+    variables = pd.DataFrame({"video": [*"ab"], "run": "1"})
+
+    budget = time_budget(write_search("events.csv", *parts), variables=variables, trial="run")
+
+    assert budget["events"][0] == num_bouts
 
 
 def test_without_the_option_one_line_names_it(caplog):

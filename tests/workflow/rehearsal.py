@@ -1,4 +1,4 @@
-"""Prepare the fork server of `forked`, which imports this module, with what every run repeats.
+"""Prepare the fork servers of `forked` and `warm`, on import, with what every run repeats.
 
 Most of a small run goes into imports, translating the rules to Python, and compiling their
 patterns. A dry run in a child reports these. They are keyed by content, so edited code gets none.
@@ -17,7 +17,8 @@ from pathlib import Path
 
 from snakemake import cli, parser, workflow
 
-from tests.workflow.forked import REPOSITORY
+from pipelines.settings.config_file import read_config_file
+from tests.workflow.warm import REPOSITORY
 
 translations = {}
 
@@ -66,6 +67,8 @@ def prepare() -> None:
             importlib.import_module(name)
     for pattern in patterns:
         re.compile(*pattern)
+    for table in REPOSITORY.glob("workflow/tables/*.yaml"):
+        read_config_file(table)
     translations.update(translated)
     gc.freeze()
 

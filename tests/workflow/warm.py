@@ -5,6 +5,8 @@ hands each `python -m pipelines...` over to it, and is the real one for everythi
 """
 
 import atexit
+import ctypes
+import gc
 import importlib.metadata
 import os
 import re
@@ -12,18 +14,21 @@ import runpy
 import socket
 import subprocess
 import sys
+import weakref
 from functools import cache
 from pathlib import Path
 from tempfile import mkdtemp
 
-from pipelines.io import shared_imports
+from pipelines.io import provenance, shared_imports
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 LIBRARIES = (
     *("pandas", "pyarrow.parquet", "h5py", "cv2", "av", "sklearn.svm", "sklearn.cluster", "numba"),
     *("torchvision", "matplotlib.figure", "transformers.models.vjepa2.modeling_vjepa2"),
-    *("onnx", "onnxruntime"),
+    *("onnx", "onnxruntime", "numba.np.arrayobj", "pyarrow.pandas_compat"),
+    "torch.utils.serialization",
 )
+MADV_COLLAPSE = 25
 
 CLIENT = """\
 #!{python} -IS
@@ -62,21 +67,53 @@ def python_folder() -> Path:
 
 def serve(address: str) -> None:
     """Fork for each job until killed."""
+    gc.disable()
     re._MAXCACHE = 10_000
     rules = "".join(path.read_text() for path in REPOSITORY.glob("rules/*.smk"))
     for name in ("pipelines", *LIBRARIES, *re.findall(r"-m (pipelines[\w.]+) ", rules)):
         importlib.import_module(name)
     importlib.metadata.version = cache(importlib.metadata.version)
-    importlib.import_module("pipelines.io.provenance").library_versions()
+    provenance.library_versions()
+    provenance.git_revision()
+    _skip_library_teardown()
+    if sys.platform == "linux":
+        _use_huge_pages()
     # The jobs that a forked `motion` starts are forks too.
     sys.executable = str(Path(address).with_name("python"))
     listener = socket.socket(socket.AF_UNIX)
     listener.bind(address)
     listener.listen()
     print(flush=True)  # noqa: T201 - whoever waits for it reads a line
-    command = shared_imports.serve(listener, prepare=lambda module: True)
+    command = shared_imports.serve(listener, prepare=_prepare)
     _apply_environment()
     shared_imports.run_as_main(command)
+
+
+def _skip_library_teardown() -> None:
+    """Keep each fork from unregistering PyTorch's operators, which takes longer than many jobs."""
+    for finalizer in [*weakref.finalize._registry]:
+        finalizer.atexit = False
+    atexit.unregister(sys.modules["torch._dynamo.utils"].dump_compile_times)
+
+
+def _use_huge_pages() -> None:
+    """Shrink the page tables that each fork copies. Linux before 6.1 refuses, which is harmless."""
+    madvise = ctypes.CDLL(None).madvise
+    madvise.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int
+    for line in Path("/proc/self/maps").read_text().splitlines():
+        addresses, permissions, _, _, inode, *_ = line.split()
+        if permissions == "rw-p" and inode == "0":
+            start, end = (int(address, 16) for address in addresses.split("-"))
+            madvise(start, end - start, MADV_COLLAPSE)
+
+
+def _prepare(module: str) -> bool:
+    """At the first `motion` command, import what all others would import again."""
+    if module == "pipelines.cli.main":
+        importlib.import_module(module)
+    if module == "pipelines.runner.start":
+        importlib.import_module("tests.workflow.rehearsal")
+    return True
 
 
 def _apply_environment() -> None:
@@ -84,6 +121,8 @@ def _apply_environment() -> None:
     os.environ[shared_imports.WANTED] = "0"
     python_path = os.environ.get("PYTHONPATH", "").split(os.pathsep)
     sys.path[:0] = [str(Path.cwd()), *filter(None, python_path)]
+    if workflow := sys.modules.get("snakemake.workflow"):
+        workflow.Workflow._rundir = str(Path.cwd())  # Snakemake notes it when it is imported.
     if "SIMULATED_GPU" in os.environ:  # A new process gets it from its sitecustomize.
         runpy.run_path(str(REPOSITORY / "tests/simulated_cuda/device.py"), run_name="__main__")
     if python_path[0] != str(REPOSITORY):  # A copy of the code.

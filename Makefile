@@ -20,7 +20,7 @@ export OMP_NUM_THREADS := 1
 export MKL_NUM_THREADS := 1
 export OMP_WAIT_POLICY := passive
 
-.PHONY: help setup demo check test test-slow lint lint-types lint-rest docs bench pins
+.PHONY: help setup demo check test test-rest test-slow lint lint-types lint-rest docs bench pins
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-11s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -55,9 +55,13 @@ demo: setup ## Table 5 and its report, from built-in synthetic clips
 	@$(BIN)/snakemake --cores all results/demo_table5.csv results/demo_table5.html \
 		--configfile docs/examples/demo_table5.yaml
 
-test: lint ## lint and the fast tests, before each commit
-	$(PYTEST) -m "not slow"
+# With a cold cache, mypy takes twice as long as the other linters, so the tests don't wait for it.
+test: setup ## lint and the fast tests, before each commit
+	@$(MAKE) --no-print-directory -j 2 lint-types test-rest
 	@echo 'The deselected slow tests, such as those on Slurm and a simulated GPU, run with: make test-slow'
+
+test-rest: lint-rest
+	$(PYTEST) -m "not slow"
 
 test-slow: setup ## all other tests
 	$(PYTEST) -m slow

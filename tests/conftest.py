@@ -1,5 +1,6 @@
 """Shared fixtures: real data if it is at hand, and tiny generated videos."""
 
+import gc
 import os
 import sys
 from collections.abc import Callable
@@ -15,10 +16,15 @@ from tests.real_data import SHARED_DATA
 
 MakeVideo = Callable[..., Path]
 
+# The longest files of both suites start first, so that no worker is idle while another finishes.
+FIRST_FILES = ("tests/workflow/test_incremental.py", "tests/workflow/test_slurm.py")
+
 use_small_encoder()
 # Without cached bytecode, each of the hundreds of jobs would compile its modules again.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
+# A full garbage collection visits millions of objects, so make it rare.
+gc.set_threshold(700, 10, 300)
 # The same examples each time, however busy the machine is.
 settings.register_profile(
     "steady", derandomize=True, deadline=None, suppress_health_check=[HealthCheck.too_slow]
@@ -36,6 +42,15 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.doctestmodules = False
 
 
+def pytest_collection_finish() -> None:
+    """Exempt modules and collected tests from garbage collection: they live until the end."""
+    gc.freeze()
+
+
+def pytest_sessionfinish() -> None:
+    gc.unfreeze()  # PyTorch's compiler would report frozen objects as leaks.
+
+
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     if not is_portable_run(config):
         return None
@@ -44,8 +59,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 
 def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
-    """Start with the Slurm tests: they mostly wait, and other tests can run meanwhile."""
-    items.sort(key=lambda item: item.path.name != "test_slurm.py")
+    items.sort(key=lambda item: not item.nodeid.startswith(FIRST_FILES))
 
 
 @pytest.fixture(scope="session")

@@ -34,6 +34,7 @@ def commands() -> frozenset[str]:
     )
 
 
+@cache
 def imported(tree: ast.Module) -> set[str]:
     """Dotted names of what a module imports, members included."""
     names: set[str] = set()

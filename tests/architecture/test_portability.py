@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 
 PACKAGE = Path(__file__).resolve().parents[2] / "pipelines"
-TREES = {path: ast.parse(path.read_bytes()) for path in PACKAGE.rglob("*.py")}
 
 
 def lacks_encoding(call):
@@ -32,8 +31,8 @@ def test_a_missing_encoding_is_recognised(source):
 def test_text_has_an_explicit_encoding():
     offenders = [
         f"{path.name}:{node.lineno}"
-        for path, tree in TREES.items()
-        for node in ast.walk(tree)
+        for path in PACKAGE.rglob("*.py")
+        for node in ast.walk(ast.parse(path.read_bytes()))
         if isinstance(node, ast.Call) and lacks_encoding(node)
     ]
     assert offenders == []

@@ -113,6 +113,7 @@ def test_two_classes_of_three_leave_the_third_impossible():
     assert (as_probabilities(margins)[:, 1] == 0).all()
 
 
+@pytest.mark.slow
 def test_long_vectors_give_liblinears_margins_without_a_copy():
     vectors = np.random.default_rng(0).standard_normal((40, 20_000), np.float32) / 140
     vectors[3], vectors[4], vectors[-1] = vectors[0], 0, 0

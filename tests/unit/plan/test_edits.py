@@ -167,8 +167,9 @@ class Sweep:
         return method or not key.startswith(("pretraining.", "evaluation.methods."))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("preset", ["paper", "laptop_tables"])
-@pytest.mark.parametrize("num_edits", [4, pytest.param(30, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("num_edits", [4, 30])
 def test_an_edit_is_exact_refused_or_announced(tmp_path, monkeypatch, preset, num_edits):
     monkeypatch.chdir(tmp_path)
     write_papers_datasets(tmp_path / "data")

@@ -105,6 +105,7 @@ def test_rows_are_those_of_the_public_program(shared_data):
     check(Agreement(rows_of(frames_of(reference.video)), reference, background))
 
 
+@pytest.mark.slow
 def test_a_moving_square_is_followed_and_still_ground_is_not():
     rows = rows_of(moving_patch(18))
 
@@ -126,6 +127,7 @@ def shaken(num_frames):
     return [np.repeat(frame[..., None], 3, axis=2) for frame in frames]
 
 
+@pytest.mark.slow
 def test_tracks_that_follow_the_camera_are_left_out():
     still = TrajectoryParameters(camera_motion=False)
 

@@ -71,6 +71,7 @@ def test_tracks_follow_the_flow_and_end_after_fifteen_steps():
     assert len(table) == 0
 
 
+@pytest.mark.slow
 def test_flow_is_that_of_the_nearest_pixel():
     field = constant(0, 0)
     field[31, 20] = (2, 3)
@@ -82,6 +83,7 @@ def test_flow_is_that_of_the_nearest_pixel():
     assert np.allclose(table.positions(), [[22.4, 33.6], [19.4, 30.6]])
 
 
+@pytest.mark.slow
 def test_tracks_that_leave_the_image_are_dropped():
     table = TrackTable()
     table.start(np.array([[66, 30], [20, 30], [3, 3]], np.float32))
@@ -92,6 +94,7 @@ def test_tracks_that_leave_the_image_are_dropped():
     assert sorted(table.positions()[:, 0]) == [7, 24]
 
 
+@pytest.mark.slow
 def test_a_histogram_is_the_root_of_the_shares():
     table = TrackTable()
     table.start(np.array([[30, 28]], np.float32))

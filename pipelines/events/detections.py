@@ -56,6 +56,15 @@ class Searched(NamedTuple):
             **(self.unusable or {}),
         }
 
+    def renamed(self, video: str) -> Self:
+        """Replace the recording's path, also at the start of its warnings."""
+        starts = f"{self.video} ", f"{self.video}: "
+        remarks = tuple(
+            video + remark.removeprefix(self.video) if remark.startswith(starts) else remark
+            for remark in self.remarks
+        )
+        return self._replace(video=video, remarks=remarks)
+
     def clipped(self) -> Self:
         return self._replace(events=[clipped(event, self.seconds) for event in self.events])
 

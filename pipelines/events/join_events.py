@@ -28,7 +28,7 @@ class SearchedRecordings(Arguments):
                 stored = msgspec.json.decode(Path(path).read_bytes(), type=StoredSearch)
             if stored.searched:
                 # Legacy (0.4): stored events may end after their video.
-                recordings.append(stored.searched._replace(video=video).clipped())
+                recordings.append(stored.searched.renamed(video).clipped())
             else:
                 skipped[video] = stored.problem
             if stored.training_digest:

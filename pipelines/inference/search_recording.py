@@ -42,7 +42,7 @@ def main(args: SearchRecording) -> None:
     result.search = msgspec.structs.replace(search, training_recordings={})
     try:
         # Recordings with the same content share this file, so it names none of them.
-        result.searched = _search(args, model)._replace(video="")
+        result.searched = _search(args, model).renamed("")
         log.info("%s: %d events", args.source.video, len(result.searched.events))
     except RECORDING_ERRORS as error:
         was_skipped_before = any(map(problem_of, args.features))

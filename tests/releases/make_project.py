@@ -33,6 +33,8 @@ ANSWERS = {
     "embeddings.parquet": ("embed", "results/mine_model", "new_clips"),
     "events.csv": ("find", "results/days_model", "new_days"),
 }
+# Since release 0.12, a network and its shards record the digests by which they are reused.
+TEACHER = "results/training/teacher/smoke/mine.split1.flow.seed0/model.pt"
 PACKED = "mine.yaml clips new_clips days new_days looks answers results scratch .snakemake/metadata"
 
 
@@ -95,6 +97,10 @@ def reports_and_models(targets):
     return [f"results/{name}{end}" for name in targets for end in (".html", "_model/config.json")]
 
 
+def has_digests(release):
+    return tuple(map(int, release.split("."))) >= (0, 12)
+
+
 def pack(folder, path):
     def anonymous(member):
         member.uid = member.gid = 0
@@ -121,6 +127,8 @@ def main(release, commit, folder):
 
     files = reports_and_models(write_inputs(folder, has_recordings=release != "0.1"))
     python("-m", "snakemake", *files, "--cores", "1", "--configfile", "mine.yaml")
+    if has_digests(release):
+        python("-m", "snakemake", TEACHER, "--cores", "1", "--configfile", "mine.yaml")
     project = tomllib.loads((folder / "pyproject.toml").read_text())["project"]
     motion = "from {} import {} as main; main()".format(*project["scripts"]["motion"].split(":"))
     (folder / "answers").mkdir()

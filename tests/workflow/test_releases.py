@@ -13,7 +13,8 @@ import yaml
 
 from pipelines.cli.main import build_parser, main
 from pipelines.io.provenance import NAME
-from tests.releases.make_project import ANSWERS, HERE, reports_and_models
+from pipelines.runner.reuse import REUSED
+from tests.releases.make_project import ANSWERS, HERE, TEACHER, has_digests, reports_and_models
 from tests.workflow.workspace import REPOSITORY, Workspace
 
 pytestmark = pytest.mark.slow
@@ -60,6 +61,20 @@ def test_an_upgrade_repeats_nothing_expensive_and_reads_the_stored_results(proje
     project.make(*files)
 
     assert all(f"Written by {NAME}" in report.read_text() for report in reports)
+
+
+@pytest.mark.parametrize("project", [*filter(has_digests, RELEASES)], indirect=True)
+def test_recorded_digests_still_match(project):
+    # Only the digests can now tell that the videos are the same.
+    shutil.rmtree(".snakemake/metadata")
+    for path in Path("results/data/mine").rglob("*.parquet"):
+        path.touch()
+
+    project.make(TEACHER)
+
+    for rule in ("decode_frames", "extract_flow", "train_teacher"):
+        (log,) = Path("logs").glob(f"*/{rule}/*.log")
+        assert REUSED in log.read_text()
 
 
 def test_stored_models_give_the_same_answers(project):

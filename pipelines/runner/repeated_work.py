@@ -38,6 +38,11 @@ def describe_repeated_work(
     return "\n".join(lines)
 
 
+def overwrites_hours(jobs: Iterable[Snakemake]) -> bool:
+    """Legacy (0.12): such a run asked for confirmation."""
+    return sum(_overwritten_seconds(jobs).values()) >= 3600
+
+
 def is_still_forced(job: Snakemake) -> bool:
     return bool(job.output) and request_path(job.output[0]).exists()
 

@@ -2,7 +2,7 @@
 
 import logging
 import os
-from collections.abc import Container
+from collections.abc import Container, Iterable
 from pathlib import Path
 
 from pipelines.io.atomic import write_text
@@ -72,6 +72,20 @@ class OutputKeeper(logging.Handler):
         self._release()
         for former in self._unfinished.values():
             former.remove_duplicates()
+
+
+def describe_forced_links(workflow: Snakemake, links: Iterable[Snakemake]) -> str:
+    """Return a warning if these jobs of `link_result` are forced, but not those of their files."""
+    dag = workflow.dag
+    paths = [
+        job.input[0]
+        for job in links
+        if _is_forced(workflow, job)
+        if not any(_is_forced(workflow, producer) for producer in dag.dependencies[job])
+    ]
+    if not paths:
+        return ""
+    return f"Forcing a link computes nothing. To compute its file, add --forcerun {' '.join(paths)}"
 
 
 def _is_forced(workflow: Snakemake, job: Snakemake) -> bool:

@@ -50,7 +50,7 @@ from pipelines.runner.job_inputs import UNREAD_INPUTS, is_training
 from pipelines.runner.jobs import run_job, single_jobs
 from pipelines.runner.long_jobs import LongJobs
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
-from pipelines.runner.output_keeper import OutputKeeper
+from pipelines.runner.output_keeper import OutputKeeper, describe_forced_links
 from pipelines.runner.repeated_work import (
     describe_repeated_work,
     describe_unfrozen_work,
@@ -251,6 +251,8 @@ class SnakemakeRun:
         else:
             warnings = describe_ignored_edits(self._plan)
         warnings.append(describe_repeated_work(stages, jobs, [*self._plan.rows.values()]))
+        links = [job for job in jobs if self._rules.name_of(job.rule) == "link_result"]
+        warnings.append(describe_forced_links(self._workflow, links))
         for warning in filter(None, warnings):
             logger.warning(warning)
 

@@ -235,9 +235,10 @@ def test_forcing_a_later_rule_renews_nothing_earlier(finished):
     project.unlist_test_video()
     assert computed_rules(project, "--forcerun", "self_train") == {"self_train"}
     (student,) = project.files(STUDENT)
-    assert computed_rules(
-        project, "--forcerun", student.relative_to(project.folder).as_posix()
-    ) == {"self_train"}
+    path = student.relative_to(project.folder).as_posix()
+    link = re.sub(HASH, "smoke", path)
+    assert f"--forcerun {path}" in project.motion("make", link, "--force", "-n").stdout
+    assert computed_rules(project, "--forcerun", path) == {"self_train"}
 
 
 def test_forced_shards_renew_their_networks_in_a_later_run_and_only_once(finished):

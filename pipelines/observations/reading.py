@@ -23,7 +23,12 @@ from pipelines.observations.subjects import (
     report_marker_subjects,
     score_animals,
 )
-from pipelines.observations.trials import Trial, find_trials, report_split_observations
+from pipelines.observations.trials import (
+    Trial,
+    find_trials,
+    report_changing_animals,
+    report_split_observations,
+)
 from pipelines.observations.variables import ADD_EMPTY, VariableTable
 from pipelines.studies.study import Study, StudySource, read_study
 from pipelines.studies.study_time import Duration, measure_duration, place_on_timeline
@@ -81,6 +86,7 @@ def read_observations(
             _check_any_usable(bool(trials), skipped, source)
             unusable |= skipped
             scored = _score_trials(trials, classes, zeros, assumptions)
+            assumptions += chain(*map(report_changing_animals, scored))
         else:
             assumptions += report_split_observations(chain(*by_video.values()))
             scored = _score([*by_video.values()], classes, zeros, assumptions)

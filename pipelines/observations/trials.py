@@ -4,13 +4,15 @@ import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import chain
+from itertools import chain, product
 from pathlib import Path, PureWindowsPath
 from typing import NamedTuple
 
 from pipelines.annotations.assumptions import Assumption
+from pipelines.annotations.intervals import shared
 from pipelines.annotations.observation import Observation
-from pipelines.annotations.timed_events import PlacedVideo
+from pipelines.annotations.skipped import name_animal
+from pipelines.annotations.timed_events import NOTHING, PlacedVideo
 from pipelines.io.errors import RECORDING_ERRORS, ConfigError, listed, option
 from pipelines.observations.chapters import join_parts
 from pipelines.observations.independence import (
@@ -21,6 +23,7 @@ from pipelines.observations.independence import (
     is_placeholder,
     list_columns,
 )
+from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.variables import ADD_EMPTY, VariableTable, list_video_cells
 from pipelines.tracks.track_files import recordings_below
 
@@ -78,6 +81,7 @@ def find_trials(
         ]
         columns = list_columns(cells) | ({BORIS_OBSERVATION} if playlists else set())
         check_column(column, columns, option("trial"), table.subject_variable if table else "")
+        assumptions += _report_unlisted(usable, {*videos, *moved_videos})
 
     videos_of_trials = _group_videos(cells, column)
     assigned = set[str]().union(*videos_of_trials)
@@ -133,6 +137,18 @@ def _list_playlists(by_video: ByVideo) -> Iterator[Playlist]:
 def _list_neighbours(videos: Iterable[str]) -> Iterator[str]:
     for folder in {path.parent for path in map(Path, videos) if path.is_file()}:
         yield from (path.as_posix() for path in recordings_below(folder) if path.parent == folder)
+
+
+def _report_unlisted(observed: Iterable[str], known: Iterable[str]) -> Iterator[Assumption]:
+    """Report the other videos of these folders: an event table omits a part without events."""
+    paths = {Path(video).resolve() for video in known}
+    text = (
+        "no file names it. If it is a part of a trial, that trial lacks its time: list it in "
+        f"{option('variables')}"
+    )
+    for video in sorted(_list_neighbours(observed)):
+        if Path(video).resolve() not in paths:
+            yield Assumption("video", text, video)
 
 
 def _group_videos(cells: Iterable[Cell], column: str) -> list[set[str]]:
@@ -194,6 +210,28 @@ def _place_parts(videos: Sequence[str], lengths: Sequence[float]) -> Iterator[Pl
             return
         yield PlacedVideo(video, begin, begin + seconds)
         begin += seconds
+
+
+def report_changing_animals(trial: ScoredRecording) -> Iterator[Assumption]:
+    """Report parts that share no animal, and animals that are observed in only some parts."""
+    subjects_of = defaultdict[str, set[str]](set)
+    for observation in trial.observations:
+        subjects_of[observation.video] |= observation.stated_subjects
+    named = [*filter(None, subjects_of.values())]
+    if len(named) > 1 and not set.intersection(*named):
+        text = (
+            "no animal is named in all parts of this trial. If these are different trials, give "
+            f"each its own value in the column of {option('trial')}"
+        )
+        yield Assumption("subject", text, trial.video)
+    text = (
+        "not observed in this part of its trial, so its latencies and percentages leave that time "
+        f"out. If it was present, give it an empty tier in ELAN, or a row with label {NOTHING}"
+    )
+    for subject, (video, begin, end) in product(filter(None, trial.observed.subjects), trial.parts):
+        observed = shared(trial.observed.time(subject), [(round(begin, 6), round(end, 6))])
+        if video in subjects_of and subject not in subjects_of[video] and not observed:
+            yield Assumption("subject", text, name_animal(video, subject))
 
 
 def report_split_observations(observations: Iterable[Observation]) -> Iterator[Assumption]:

@@ -11,6 +11,7 @@ import pytest
 
 from pipelines import time_budget
 from pipelines.io.errors import ConfigError
+from tests.annotation_files import write_eaf
 from tests.films import write_moving_square
 from tests.searches import motion, searched, write_search
 from tests.unit.observations.test_observed_time import observation, project
@@ -135,6 +136,35 @@ def test_an_unobserved_part_keeps_its_time(study):
     assert rows == [[0, 10, 2, 3, "low"], [1, 5, 1, 1, "low"], [3, 5, 1, 2, "low"]]
     assert [note["where"] for note in budget.attrs["assumptions"]] == ["days/a10.avi"]
     assert re.search(r"a9\.avi.*a10\.avi.*a11\.avi from 0:10", Path("out.html").read_text("utf-8"))
+
+
+def list_reported(events, **options):
+    return [note["where"] for note in time_budget(events, **options).attrs["assumptions"]]
+
+
+def test_a_part_that_no_file_names_is_reported(study):
+    assert list_reported(study["events"].assign(run=[*"aab"]), trial="run") == ["days/a10.avi"]
+
+
+@pytest.mark.parametrize(("mice", "reported"), [("xxy", []), ("xyz", ["days/a9.avi"])])
+def test_parts_with_different_animals_are_reported(study, mice, reported):
+    Path("days/a10.avi").unlink()
+    events = study["events"].assign(run=[*"112"], subject=[*mice])
+
+    assert list_reported(events, trial="run") == reported
+
+
+@pytest.mark.parametrize(("tiers", "latency"), [({}, 1), ({"acts@hen": []}, 6)])
+def test_an_animal_without_a_tier_in_one_part_is_reported(caplog, tiers, latency):
+    bouts = [(1, 2, "peck")]
+    for name, of_hen in {"a": tiers, "b": {"acts@hen": bouts}}.items():
+        write_video(f"{name}.avi")
+        write_eaf(f"{name}.eaf", {"acts@cock": bouts, **of_hen}, [(f"{name}.avi", 0)])
+
+    budget = time_budget(".", variables=pd.DataFrame({"video": [*"ab"], "run": "1"}), trial="run")
+
+    assert budget.set_index("subject")["latency"]["hen"] == latency
+    assert ("empty tier" in caplog.text) == (not tiers)
 
 
 def test_a_trial_is_one_point_and_one_unit(study):

@@ -59,6 +59,7 @@ def _has_events(file: EventFile) -> bool:
     rows = [row.values for row in _table_of(file).rows]
     has_times = any(values["start"] and end_column(values) for values in rows)
     has_only_marks = {values["label"].casefold() for values in rows} == {NOTHING}
+    has_only_marks &= not any(_has_time(values, "start") for values in rows)
     # Under the usual name, it would replace the events of all other files.
     if has_only_marks and file.path.name.casefold() != CsvOptions(root=".").annotations:
         return True

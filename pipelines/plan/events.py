@@ -98,7 +98,7 @@ def warn_of_outdated_models(plan: Plan, target: str) -> None:
             "Delete it, or train with --network"
         )
     if _has_scored_answers(plan, target) and _is_trained_on(target, _annotated(plan, target)):
-        log.warning(f"{target}: {SCORED_ANSWERS}")
+        log.warning(f"{target}: {SCORED_ANSWERS} If this run trains it again, that is enough.")
 
 
 def _has_scored_answers(plan: Plan, target: str) -> bool:

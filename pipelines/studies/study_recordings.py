@@ -69,6 +69,30 @@ def reconcile(
     return sides
 
 
+def _find_mark_lists(observations: Observations) -> set[Path]:
+    """Return the files that have only marks without times. They never replace another's events."""
+    others = {
+        part.file for part in observations if part.is_detected or not part.has_only_untimed_marks
+    }
+    return {part.file for part in observations} - others
+
+
+def drop_marks_of_detections(
+    observations: Observations, assumptions: list[Assumption]
+) -> Iterator[Observation]:
+    """Keep a list of marked recordings from counting as a correction that deletes all events."""
+    mark_lists = _find_mark_lists(observations)
+    with_events = [part for part in observations if part.file not in mark_lists]
+    detected = {part.video for part in with_events if part.is_detected}
+    detected -= {part.video for part in with_events if not (part.is_detected or part.is_blank)}
+    for part in observations:
+        if part.file in mark_lists and part.video in detected:
+            text = f"{part.file} is not used for a model's detections. Mark them in `motion label`"
+            assumptions.append(Assumption("file", text, part.video))
+        else:
+            yield part
+
+
 def drop_lookalikes(observations: Observations, assumptions: list[Assumption]) -> Observations:
     """Drop tables that may list zones or stimuli, and share no class with the other files.
 
@@ -77,11 +101,13 @@ def drop_lookalikes(observations: Observations, assumptions: list[Assumption]) -
     >>> drop_lookalikes([coded, zones], []) == [coded]
     True
     """
-    origins = [observation.origin for observation in observations if observation.events]
+    mark_lists = _find_mark_lists(observations)
+    coded = [observation for observation in observations if observation.file not in mark_lists]
+    origins = [observation.origin for observation in coded if observation.events]
     best_origin = min(origins, default=Origin.EVENTS)
     annotated_videos = {
         observation.video
-        for observation in observations
+        for observation in coded
         if not observation.is_guessed and observation.origin == best_origin
     }
 

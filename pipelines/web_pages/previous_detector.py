@@ -30,7 +30,9 @@ def compare_with_previous(
         history = msgspec.json.decode(path.read_bytes(), type=list[Sequence[Tested]])
     except (FileNotFoundError, msgspec.DecodeError):
         history = []
-    if not history or history[-1] != msgspec.json.decode(current, type=list[Tested]):
+    # Compare as JSON: a field that an earlier release lacked is (), which does not equal [].
+    previous = msgspec.json.encode(history[-1] if history else None)
+    if msgspec.json.decode(previous) != msgspec.json.decode(current):
         history = [*history[-1:], tested]
         write_bytes(path, msgspec.json.encode(history))
     if len(history) < 2:

@@ -3,10 +3,12 @@
 import os
 from pathlib import Path
 
+import msgspec
 import numpy as np
 import pandas as pd
 import pytest
 
+from pipelines import time_budget
 from pipelines.annotations.answers import Answer
 from pipelines.annotations.timed_events import Event
 from pipelines.data.own.csv_adapter import annotated
@@ -134,3 +136,24 @@ def test_marks_need_no_times_but_alone_they_are_clips(mice, older):
     assert not any(one.unobserved for one in annotated(mice).recordings)
     Path("mice.boris").unlink()
     assert not annotated(mice).recordings
+
+
+@pytest.mark.parametrize("source", ["search", "table"])
+def test_marks_without_times_replace_no_events(tmp_path, monkeypatch, source):
+    monkeypatch.chdir(tmp_path)
+    recording = searched("a.avi", (1, 4, "groom", 0.9))
+    if source == "search":
+        write_search("events.csv", recording)
+    else:
+        Path("a.csv").write_text("start,end,what\n1,4,groom\n")
+    Path("intervals.csv").write_text("video,start,end,label\na.avi,,,nothing\n")
+    Path("sessions.csv").write_text("video,start,treatment\na.avi,10:30,nothing\n")
+
+    assert time_budget(".")["total"].sum() == 3
+
+
+def test_a_model_of_0_12_is_not_compared_with_itself(tmp_path):
+    (tested,) = evaluate(Recording("a", "a", (BOUT,), ()))
+    (tmp_path / ".report_tested.json").write_bytes(msgspec.json.encode([[tested[:-1]]]))
+
+    assert compare_with_previous(tmp_path / "report.html", [tested]) is None

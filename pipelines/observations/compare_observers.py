@@ -37,7 +37,7 @@ from pipelines.observations.independence import (
     find_units,
     list_columns,
 )
-from pipelines.observations.reading import ADD_EMPTY, report_duration
+from pipelines.observations.reading import report_duration
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.subjects import (
     add_subjects,
@@ -46,7 +46,7 @@ from pipelines.observations.subjects import (
     report_marker_subjects,
     score_animals,
 )
-from pipelines.observations.variables import VariableTable, list_cells
+from pipelines.observations.variables import ADD_EMPTY, VariableTable, list_cells
 from pipelines.studies.study import Study, StudySource, read_studies
 from pipelines.studies.study_recordings import reconcile, unify_spellings
 from pipelines.studies.study_time import Duration, measure_duration, place_on_timeline

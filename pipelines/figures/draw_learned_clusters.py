@@ -64,7 +64,7 @@ def main(args: DrawLearnedClusters) -> None:
     log.info("%s: %s", args.png, title)
 
 
-@torch.inference_mode()
+@torch.no_grad()  # A user's backbone is checked with gradients when it is built.
 def learned_clusters(
     args: DrawLearnedClusters, video_ids: Sequence[str], frames: FrameStore
 ) -> tuple[list[str], IntArray]:

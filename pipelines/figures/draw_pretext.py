@@ -104,7 +104,7 @@ def main(args: DrawPretext) -> None:
         )
     scored = [saliency for saliency in saliencies if not math.isnan(saliency.agreement)]
     title = (
-        f"{args.title}\nmedian correlation r with the flow: "
+        f"{args.title}, videos with the highest and lowest r\nmedian correlation r with the flow: "
         f"{median_text(saliency.agreement for saliency in scored)}; "
         f"untrained {median_text(saliency.untrained_agreement for saliency in scored)}"
     )

@@ -111,6 +111,8 @@ def _add_legend(figure: Figure) -> None:
         for axes in figure.axes
         for handle, label in zip(*axes.get_legend_handles_labels(), strict=True)
     }
+    if not handles:  # A single curve may have no name.
+        return
     labels = [*handles]
     widest = HANDLE_INCHES + max(text_width(label, plotting.SMALL_PT) for label in labels)
     num_columns = max(1, int(width / widest))

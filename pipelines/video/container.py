@@ -431,7 +431,7 @@ class VideoContainer:
 
 @lru_cache
 def _seconds_by_frames(path: Path, state: object) -> float:
-    """Measure a file's duration from its packets. `state` (size, mtime) is a cache key."""
+    """Measure a file's duration from its packets. `state` is a cache key."""
     with closing(VideoContainer(path)) as video:
         video.count_frames()
         return video.seconds_read

@@ -22,6 +22,15 @@ def read_in_chunks(path: Path, dtypes: Mapping[str, type]) -> Iterator[pd.DataFr
             with pd.read_csv(path, dtype={**dtypes}, chunksize=CHUNK_ROWS) as chunks:
                 yield from (chunk[columns] for chunk in chunks)
             return
+        if path.is_dir():  # Spark and Dask write parts, and may keep a column in folder names.
+            from pyarrow.dataset import dataset
+
+            parts = dataset(path, partitioning="hive")
+            for batch in parts.to_batches(
+                columns=columns, batch_size=CHUNK_ROWS, use_threads=False
+            ):
+                yield batch.to_pandas(ignore_metadata=True).astype(dtypes)
+            return
         with pq.ParquetFile(path, buffer_size=BUFFER_BYTES, pre_buffer=False) as file:
             for batch in file.iter_batches(CHUNK_ROWS, columns=columns, use_threads=False):
                 yield batch.to_pandas(ignore_metadata=True)[columns].astype(dtypes)

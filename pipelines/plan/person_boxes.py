@@ -29,7 +29,7 @@ def _checked_file(plan: Plan, people: Section, dataset: str, output: Path) -> li
     if not people["path"]:
         return []
     path = Path(people["path"])
-    if people["detector"] == "file" and plan.datasets.is_main_process and path.is_file():
+    if people["detector"] == "file" and plan.datasets.is_main_process and path.exists():
         is_finished = output.exists() and output.stat().st_mtime >= path.stat().st_mtime
         if not is_finished:
             check_boxes(plan, path, dataset)

@@ -9,7 +9,7 @@ from pipelines.costs.durations import duration
 from pipelines.costs.estimates import datasets_of
 from pipelines.costs.forecast import sample_videos
 from pipelines.costs.job_forecast import job_minutes
-from pipelines.costs.planned_work import job_groups
+from pipelines.costs.planned_work import WORK, job_groups
 from pipelines.io.errors import ConfigError, listed
 from pipelines.plan.job import Job, Snakemake, Wildcards
 from pipelines.plan.plan import Plan
@@ -66,7 +66,8 @@ class LongJobs:
                 log.warning(f"{problem}. To raise it, add {option}.")
                 continue
             problem += f", the most that its partition allows. {self._remedies(job, minutes)}"
-            if minutes <= limit:
+            # The labs' forecasts can be far too high, as with long unannotated recordings.
+            if minutes <= limit or self._rules.name_of(job.rule) not in WORK:
                 log.warning(problem)
             else:
                 errors.append(problem)

@@ -75,8 +75,8 @@ class Partition(NamedTuple):
     cores_per_gpu: float
     memory_mb_per_gpu: float
     memory_mb_per_gpu_node: float
-    cores_per_gpu_node: float = math.inf
     # On its largest node with GPUs; 0 without one.
+    max_cores: int = 0
     max_memory_mb: int = 0
 
 
@@ -118,15 +118,23 @@ def read_partitions(
         num_gpus = sum(map(int, re.findall(r"\bgpu:(?:[^:,(]+:)*(\d+)", gres)))
         reservation = reserved.get((name, int(cpus)), Reserved())
         sizes = _usable_sizes(int(cpus), int(memory), num_gpus, reservation)
+        max_cores = int(cpus) - reservation.num_cpus if num_gpus else 0
         max_memory_mb = int(memory) - reservation.memory_mb if num_gpus else 0
         has_gpus = bool(re.search(r"\bgpu\b", gres))
         if earlier := partitions.get(name):
             has_gpus |= earlier.has_gpus
             sizes = {key: min(size, getattr(earlier, key)) for key, size in sizes.items()}
+            max_cores = max(max_cores, earlier.max_cores)
             max_memory_mb = max(max_memory_mb, earlier.max_memory_mb)
         is_default, is_up = marked != name, state == "up"
         partitions[name] = Partition(
-            is_default, is_up, has_gpus, _minutes(limit), **sizes, max_memory_mb=max_memory_mb
+            is_default,
+            is_up,
+            has_gpus,
+            _minutes(limit),
+            **sizes,
+            max_cores=max_cores,
+            max_memory_mb=max_memory_mb,
         )
     return partitions
 
@@ -144,7 +152,6 @@ def _usable_sizes(
     return {
         "cores_per_node": num_usable,
         "cores_per_gpu": share if num_gpus else math.inf,
-        "cores_per_gpu_node": num_usable if num_gpus else math.inf,
         "memory_mb_per_gpu": memory_mb // num_gpus if num_gpus else math.inf,
         "memory_mb_per_gpu_node": memory_mb if num_gpus else math.inf,
     }
@@ -265,7 +272,7 @@ class Cluster:
         limits = [partition.cores_per_node for partition in partitions]
         if has_gpu:
             limits += [partition.cores_per_gpu for partition in partitions]
-            limits += [partition.cores_per_gpu_node / num_processes for partition in partitions]
+            limits += [one.max_cores / num_processes for one in partitions if one.max_cores]
         return min(limits, default=math.inf)
 
     def memory_mb_per_gpu(self, rule: str, num_gpus: int) -> float:

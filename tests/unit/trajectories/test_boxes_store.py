@@ -162,6 +162,13 @@ def test_a_float32_score_at_the_threshold_is_kept(tmp_path):
     assert len(read_external_boxes(path, ["a"], 0.7)) == 1
 
 
+def test_a_folder_of_parquet_parts_is_read(tmp_path):
+    rows = {"video_id": ["x/a", "x/b"], "frame": 0, **dict.fromkeys(CORNERS, 1), "score": 1}
+    pd.DataFrame(rows).to_parquet(path := tmp_path / "boxes.parquet", partition_cols=["video_id"])
+
+    assert len(read_external_boxes(path, ["x/a"], 0.5)) == 1
+
+
 def test_a_row_with_a_decimal_comma_is_refused(tmp_path):
     path = tmp_path / "boxes.csv"
     path.write_text("video_id,frame,x1,y1,x2,y2,score\na,0,1,2,3,4,1\na,1,1,5,2,3,4,1\n")

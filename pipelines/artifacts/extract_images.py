@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 
 from pipelines.artifacts.image_store import ImageShardWriter
+from pipelines.flow import tvl1  # noqa: F401 - the fork server then loads numba once for all shards
 from pipelines.flow.edge_store import encode
 from pipelines.flow.export_flow import to_codes
 from pipelines.flow.extract_edges import checked_maps

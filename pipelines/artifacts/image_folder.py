@@ -6,17 +6,19 @@ so an interrupted update can be continued and has no list.
 """
 
 import logging
+import os
 import re
 import zlib
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
+from urllib.parse import unquote
 
 import msgspec
 
 from pipelines.artifacts.image_store import PREFIXES, ImageSeries, ImageStore
-from pipelines.io.atomic import rename, write_bytes, write_text
+from pipelines.io.atomic import rename, write_bytes
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.file_identity import digest_of
 from pipelines.io.progress import counted
@@ -25,6 +27,7 @@ from pipelines.io.written_files import RECORDS, origin_of, write_files
 log = logging.getLogger(__name__)
 
 LISTS = {"img": "rgb_list.txt", "flow_x": "flow_list.txt", "edges": "edges_list.txt"}  # by prefix
+OWNER = "videos.txt"  # The name of the dataset, and its folder relative to the images.
 PARTIAL = ".partial-image"
 
 
@@ -36,24 +39,20 @@ class _Record(NamedTuple):
 class ImageFolder:
     """One dataset's images of one kind. Those with other prefixes are left as they are."""
 
-    def __init__(self, path: Path, dataset: str, kind: str) -> None:
-        self._path, self._dataset, self._prefixes = path, dataset, PREFIXES[kind]
+    def __init__(self, path: Path, dataset: str, root: Path, kind: str) -> None:
+        self._path, self._dataset, self._root, self._prefixes = path, dataset, root, PREFIXES[kind]
+        self._has_removed_images = False
         self._records = path / RECORDS / "images"
         self.lists = {prefix: path / LISTS[prefix] for prefix in self._prefixes if prefix in LISTS}
 
     def claim(self, videos: Iterable[str]) -> None:
         """Raise a PipelineError unless these videos' images can be written without any loss."""
-        owner = self._records / "dataset.txt"
-        if owner.is_file() and (name := owner.read_text("utf-8")) != self._dataset:
-            raise ConfigError(
-                f"{self._path} has the images of other videos, those of {name}.yaml; choose "
-                "another folder (-o)"
-            )
+        self._check_owner()
         for path in self.lists.values():
             if path.exists() and origin_of(path) is None:
                 raise _not_ours(path)
         pattern = re.compile(rf"({'|'.join(self._prefixes)})_\d{{5,}}\.(jpg|png)")
-        for video in videos:
+        for video in map(unquote, videos):
             folder = self._path / video
             if folder.is_file():
                 raise _not_ours(folder)
@@ -62,12 +61,29 @@ class ImageFolder:
                 for path in folder.glob(f"{prefix}_*"):
                     if pattern.fullmatch(path.name):
                         raise _not_ours(path)
-        write_text(owner, self._dataset)
+        root = self._root.resolve()
+        with suppress(ValueError):  # Windows has no relative path to another drive.
+            root = Path(os.path.relpath(root, self._path.resolve()))
+        write_bytes(self._records / OWNER, os.fsencode(f"{self._dataset}\n{root.as_posix()}"))
+
+    def _check_owner(self) -> None:
+        if not (self._records / OWNER).is_file():
+            return
+        dataset, _, root = os.fsdecode((self._records / OWNER).read_bytes()).partition("\n")
+        videos = (self._path.resolve() / root).resolve()
+        # If the videos or this folder were moved, the name of their settings identifies them.
+        is_same = videos.samefile(self._root) if videos.is_dir() else dataset == self._dataset
+        if not is_same:
+            raise ConfigError(
+                f"{self._path} has the images of the videos in {videos}; choose another folder "
+                f"(-o). If you have only moved those videos, edit `root` in {dataset}.yaml"
+            )
 
     def update(self, store: ImageStore) -> None:
         """Write the missing images and the lists, and remove the outdated images."""
-        video_ids = {key.partition("/")[2]: key for key in sorted(store.index)}
-        self.claim(video_ids)
+        self.claim(key.partition("/")[2] for key in store.index)
+        # An id escapes commas and percent signs, which a folder keeps.
+        video_ids = {unquote(key.partition("/")[2]): key for key in sorted(store.index)}
         for path in self.lists.values():
             path.unlink(missing_ok=True)
         self._remove_other_videos(video_ids)
@@ -78,6 +94,9 @@ class ImageFolder:
                 if not _has_space(video):
                     lines[prefix].append(f"{video} {count}\n")
         write_files({path: "".join(lines[prefix]).encode() for prefix, path in self.lists.items()})
+        for path in sorted({self._path / name for name in LISTS.values()} - {*self.lists.values()}):
+            if self._has_removed_images and path.exists():
+                log.warning(f"The images in {path} were not updated; extract that kind again too")
         if unlisted := [*filter(_has_space, video_ids)]:
             log.warning(
                 "These videos have images, but are not in the lists, since mmaction2 can't read "
@@ -116,6 +135,7 @@ class ImageFolder:
                         (self._path / folder).rmdir()
 
     def _remove_images(self, record: _Record) -> None:
+        self._has_removed_images = True
         folder = self._path / record.video
         (folder / PARTIAL).unlink(missing_ok=True)
         for name, checksum in record.series.files():

@@ -37,7 +37,7 @@ class IndexArtifact(ShardArguments, kw_only=True):
 def main(args: IndexArtifact) -> None:
     rows = []
     for path in args.stored:
-        file = slashed(os.path.relpath(path, args.out.parent))
+        file = slashed(os.path.relpath(path.resolve(), args.out.parent.resolve()))
         rows += [ArtifactRow(key, file) for key in open_files(args.kind, args.dataset, [path])]
     skipped = [*args.listing_problems, *read_problems("", *args.skipped_tables)]
     if args.kind != "pseudolabels":  # These may be for a small part of the dataset.
@@ -53,7 +53,7 @@ def main(args: IndexArtifact) -> None:
 def listed_files(index: Path) -> list[Path]:
     """Return the shards that an index lists, and raise a ContractError if one is missing."""
     names = sorted({row.file for row in read_rows(index, ArtifactRow, RULE)})
-    folder = (index.resolve() if index.is_symlink() else index.absolute()).parent
+    folder = index.resolve().parent
     paths = [Path(os.path.normpath(folder / name)) for name in names]
     for path in paths:
         if not path.is_file():

@@ -4,7 +4,9 @@ import argparse
 import logging
 import sys
 from collections.abc import Mapping, Sequence, Sized
+from importlib.util import find_spec
 from pathlib import Path
+from urllib.parse import unquote
 
 from pipelines.cli.arguments import add_cores, print_line
 from pipelines.cli.train import check_folders
@@ -112,9 +114,9 @@ def _extract_images(args: argparse.Namespace) -> None:
     from pipelines.cli.extract_settings import dataset_name, save_settings
 
     files, name, kind = _video_files(args.folder), dataset_name(args.folder), IMAGES[args.kind]
-    out = ImageFolder(args.out, name, kind) if args.out else None
+    out = ImageFolder(args.out, name, args.folder, kind) if args.out else None
     if out:
-        for subfolder in {video.partition("/")[0] for video in files}:
+        for subfolder in {unquote(video).partition("/")[0] for video in files}:
             _check_outside(args.folder, args.out / subfolder)
         out.claim(files)
     changes: Section = {"motion.images.size": args.size} if args.size else {}
@@ -139,10 +141,11 @@ def _extract_images(args: argparse.Namespace) -> None:
 
 def _check_method(method: str) -> None:
     """Refuse RAFT without its packages, before it is saved as the method of later runs."""
-    from pipelines.runner.installation import check_commands
-
-    if method == "raft":
-        check_commands(["pipelines.flow.raft"])
+    if method == "raft" and find_spec("ptlflow") is None:
+        raise ConfigError(
+            "--method raft needs ptlflow and PyTorch. In a clone, run `make setup` and "
+            "`. .venv/bin/activate`"
+        )
 
 
 def _extract_fisher(args: argparse.Namespace) -> None:
@@ -195,10 +198,11 @@ def _make(
     if exit_code := run_in_foreground(launch.command(options), launch.environment()):
         sys.exit(exit_code)
     for problem in read_problems("index_artifact", index.parent / "skipped" / index.name):
-        log.warning("Left out %s: %s", problem.video_id.partition("/")[2], problem.detail)
+        file = files.get(problem.video_id.partition("/")[2], "")
+        log.warning("Left out: %s%s", "" if file in problem.detail else f"{file}: ", problem.detail)
     videos = {args.folder / file.path for file in find_video_files(args.folder)}
     for path in files_below(args.folder):
         if path.suffix.lower() in VIDEOS.extensions and path not in videos:
-            log.warning("Left out %s: it is named like a copy or preview; rename it if not", path)
+            log.warning("Left out: %s is named like a copy or preview; rename it if not", path)
     if not args.out:
         print_line(f'Read it with pipelines.load_artifact("{index.as_posix()}"), or add -o')

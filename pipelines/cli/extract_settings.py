@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 
 SUFFIX = "_extract"  # `motion train` may use the same folder, with other shards.
 HEADER = """\
-# Settings of `motion extract`, which keeps your edits. For other options, such as a cluster:
+# Settings of `motion extract`, which keeps your values, but not your comments. For other options:
 # motion make results/artifacts/{name}/{name}/flow_images.parquet --configfile {name}.yaml
 """
 # A new video repeats its shard, and so does an interruption. Each shard costs a job's start-up.

@@ -14,6 +14,7 @@ from pipelines.plan.evaluation import teacher_of
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage, addressed, new_input
 from pipelines.settings.motion import FLOW_NETWORKS
+from pipelines.video.probed_files import ListedFile, read_list
 
 log = logging.getLogger(__name__)
 
@@ -59,7 +60,8 @@ def gpus_for_images(plan: Plan, stage: str) -> int:
 
 def images_priority(plan: Plan, dataset: str, shard: str) -> float:
     """Start large shards first, to keep all cores busy. The probes, at 0, come before them all."""
-    return float(share_of_shard(plan, dataset, shard) - 1)
+    files = read_list(Path(plan.datasets.lists(dataset).files[int(shard[:4])]), ListedFile)
+    return -1 / (1 + sum(file.size_bytes or 0 for file in files))
 
 
 def share_of_shard(plan: Plan, dataset: str, shard: str) -> Fraction:
@@ -170,5 +172,6 @@ def stand_in_for_deleted(plan: Plan, owner: str, dataset: str, artifact: str) ->
     index = Path("results/artifacts", owner, dataset, f"{artifact}.parquet")
     stored = index_artifact(plan, owner, dataset, artifact).made_from["stored"]
     if index.exists() and not all(Path(path).is_file() for path in stored):
-        return [new_input(index.as_posix())]
+        # Snakemake would recognise the checksum of an earlier stand-in.
+        return [new_input(f"{index} {index.stat().st_mtime_ns}")]
     return []

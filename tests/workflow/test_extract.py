@@ -2,6 +2,7 @@
 
 import re
 import shlex
+import shutil
 from pathlib import Path
 
 import numpy as np
@@ -46,10 +47,13 @@ def test_images_follow_their_videos(tmp_path, make_video):
     counts = [len([*tmp_path.glob(f"{name}/a/b/*.jpg")]) for name in ("out", "frames", "edges")]
     assert counts == [7 + 2 * 6, 7, 2]
     times = {path: path.stat().st_mtime for path in tmp_path.glob("results/images/**/*.h5")}
-    make_video(tmp_path / "videos/c.avi", num_frames=3)
+    make_video(tmp_path / "videos/c,5%.avi", num_frames=3)
     run_shown(tmp_path, "extract flow")
-    assert (tmp_path / "out/flow_list.txt").read_text() == "a/b 6\nc 2\n"
+    assert (tmp_path / "out/flow_list.txt").read_text() == "a/b 6\nc,5% 2\n"
     assert times == {path: path.stat().st_mtime for path in times}
+    shutil.rmtree(tmp_path / "results/images")
+    run_shown(tmp_path, "extract flow")
+    assert any(tmp_path.glob("results/images/**/*.h5"))
 
 
 @pytest.mark.slow

@@ -17,7 +17,7 @@ def contents(folder):
 
 def unpack(shard, out):
     store = ImageStore([shard])
-    ImageFolder(out, "mine", store.kind).update(store)
+    ImageFolder(out, "mine", out.with_name("videos"), store.kind).update(store)
     return contents(out)
 
 
@@ -53,7 +53,7 @@ def test_a_users_file_is_refused_before_any_work(out, name):
     (out / name).write_text("mine")
 
     with pytest.raises(ConfigError, match="overwritten"):
-        ImageFolder(out, "mine", "frame_images").claim(["a/b", "new"])
+        ImageFolder(out, "mine", out.with_name("videos"), "frame_images").claim(["a/b", "new"])
 
 
 def test_an_edited_image_is_not_replaced(out, extract):
@@ -65,9 +65,15 @@ def test_an_edited_image_is_not_replaced(out, extract):
     assert (out / "a/b/img_00002.jpg").read_text() == "mine"
 
 
-def test_other_videos_need_another_folder(out):
-    with pytest.raises(ConfigError, match="mine"):
-        ImageFolder(out, "other", "frame_images").claim(["x"])
+def test_other_videos_need_another_folder_but_moved_ones_do_not(tmp_path, out):
+    folder = ImageFolder(
+        out, "mine", shutil.copytree(tmp_path / "videos", tmp_path / "new"), "frame_images"
+    )
+    with pytest.raises(ConfigError, match="root"):
+        folder.claim(["x"])
+
+    shutil.rmtree(tmp_path / "videos")
+    folder.claim(["x"])
 
 
 def test_another_kind_is_added_and_lists_omit_spaces(tmp_path, out, extract, make_video, caplog):

@@ -16,7 +16,7 @@ from pipelines.annotations.annotation_table import ROLE, Rows, is_user_written, 
 from pipelines.data.listing import nameable_files
 from pipelines.data.manifest import video_id_of
 from pipelines.data.own import known_clips, moved_rows
-from pipelines.data.own.class_folders import clips_in_folders, level_of_classes
+from pipelines.data.own.class_folders import clips_in_folders
 from pipelines.data.own.known_clips import (
     ClipIndex,
     Content,
@@ -195,10 +195,8 @@ class FollowedTable:
 
     def _read_folders(self, listed_paths: Collection[str]) -> dict[str, Implied]:
         """Return what each path implies, by the settings with which the table was generated."""
-        root = self._root
+        root, level = self._root, self.record.class_folder
         files, options = nameable_files(root)[0], CsvOptions(root=str(root))
-        self._follow_class_folders(files, options)
-        level = self.record.class_folder
         try:
             with_pattern = msgspec.structs.replace(options, recording=self.record.recording)
             folder = clips_in_folders(root, files, with_pattern, level, listed_paths)
@@ -209,16 +207,6 @@ class FollowedTable:
             path: Implied(row["label"], named_group(rows, path), row[ROLE])
             for path, row in rows.items()
         }
-
-    def _follow_class_folders(self, files: Collection[str], options: CsvOptions) -> None:
-        """Record the class folders' depth if all have moved, as from groom/ to mouse1/groom/."""
-        classes = {clip.implied.label for clip in self._known.values()} - {""}
-        level = level_of_classes(files, classes)
-        if level is None or self.record.class_folder in (None, level):
-            return
-        # A first run must agree: the folders in contact/hug/ may be new, coarser classes.
-        if level == clips_in_folders(self._root, files, options).class_folder:
-            self.record.class_folder, self.has_changes = level, True
 
     def _search_elsewhere(self, known: KnownClips, pools: Sequence[Path]) -> None:
         """Add the contents of other files that may be missing clips with a manual label."""

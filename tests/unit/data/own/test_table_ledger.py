@@ -132,34 +132,6 @@ def test_refiled_clips_with_updated_paths_rename_no_class(folder):
     assert entries() == before
 
 
-def refile(pattern):
-    """Move each clip to a path made of its first class and number."""
-    for path in [*ROOT.rglob("*.mp4")]:
-        label, number = path.read_text().removesuffix(".mp4").split("/")
-        os.renames(path, ROOT / pattern.format(label=label, number=number))
-
-
-@pytest.mark.usefixtures("edited")
-def test_class_folders_move_into_folders_of_animals_and_back():
-    labels = {content: label for content, (label, _) in entries().items()}
-    for pattern in ("mouse{number}/{label}/clip.mp4", "{label}/{number}.mp4"):
-        refile(pattern)
-        for copy in (Path("dry.csv"), None, None):
-            update(copy)
-        table = by_content()
-        assert {content: row["label"] for content, row in table.items()} == labels
-        assert table["hug/0.mp4"]["group"] == "monday"
-        assert table["hug/3.mp4"]["group"] == "mouse3"
-        assert table["hug/3.mp4"] == table["kick/3.mp4"] | {"label": "hug"}
-
-
-def test_class_folders_move_into_coarser_classes():
-    update()
-    refile("any_{label}/{label}/{number}.mp4")
-    update()
-    assert {label for label, _ in entries().values()} == {"any_hug", "any_kick"}
-
-
 def test_an_edited_row_follows_a_rename_beside_rows_that_the_user_moved():
     update()
     swap("hug/0.mp4", "hug/1.mp4")

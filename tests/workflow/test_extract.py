@@ -11,6 +11,7 @@ import pytest
 import yaml
 
 from pipelines import load_artifact
+from pipelines.artifacts.fisher_table import is_fisher_table
 from pipelines.cli.extract_settings import dataset_name, save_settings
 from pipelines.cli.main import build_parser, main
 from pipelines.io.errors import ConfigError
@@ -73,6 +74,7 @@ def test_a_test_set_gets_the_encoder_of_its_training_set(tmp_path, monkeypatch, 
     train, test = (pd.read_csv(name, index_col="video") for name in ("train.csv", "test.csv"))
     assert train.shape == (3, 2000)
     pd.testing.assert_frame_equal(test, train[:1])
+    assert is_fisher_table(Path("train.csv"))  # So the next run may replace it.
 
 
 @pytest.mark.slow

@@ -39,6 +39,8 @@ OUTPUTS = {
     "budget a.csv -o out.mp4": "out.mp4",
     "compare a.csv b.csv -o out.csv": "out.csv out_totals.csv out_totals.html",
     "compare a.csv b.csv -o out.html": "out.html",
+    "extract fisher clips -o out.csv": "out.csv",
+    "extract fisher clips -o out.parquet": "out.parquet",
     "train clips": "clips.yaml",
 }
 CLIP_COMMANDS = [
@@ -92,7 +94,11 @@ def test_no_command_overwrites_another_kind_of_file(project, line):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "line",
-    [line for line in OUTPUTS if not {"run", "train", "torchvision", "out.onnx"} & {*line.split()}],
+    [
+        line
+        for line in OUTPUTS
+        if not {"run", "train", "extract", "torchvision", "out.onnx"} & {*line.split()}
+    ],
 )
 def test_a_command_replaces_its_own_output(project, line):
     path = Path(OUTPUTS[line].split()[0])

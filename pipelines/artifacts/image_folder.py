@@ -71,12 +71,11 @@ class ImageFolder:
             return
         dataset, _, root = os.fsdecode((self._records / OWNER).read_bytes()).partition("\n")
         videos = (self._path.resolve() / root).resolve()
-        # If the videos or this folder were moved, the name of their settings identifies them.
-        is_same = videos.samefile(self._root) if videos.is_dir() else dataset == self._dataset
-        if not is_same:
+        if not (videos.is_dir() and videos.samefile(self._root)):
             raise ConfigError(
                 f"{self._path} has the images of the videos in {videos}; choose another folder "
-                f"(-o). If you have only moved those videos, edit `root` in {dataset}.yaml"
+                f"(-o). If you have only moved the videos or the images, check `root` in "
+                f"{dataset}.yaml, and delete {self._records / OWNER}"
             )
 
     def update(self, store: ImageStore) -> None:
@@ -96,7 +95,7 @@ class ImageFolder:
         write_files({path: "".join(lines[prefix]).encode() for prefix, path in self.lists.items()})
         for path in sorted({self._path / name for name in LISTS.values()} - {*self.lists.values()}):
             if self._has_removed_images and path.exists():
-                log.warning(f"The images in {path} were not updated; extract that kind again too")
+                log.warning(f"Extract the images in {path} again too, unless you just have")
         if unlisted := [*filter(_has_space, video_ids)]:
             log.warning(
                 "These videos have images, but are not in the lists, since mmaction2 can't read "

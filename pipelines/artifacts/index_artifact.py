@@ -37,7 +37,10 @@ class IndexArtifact(ShardArguments, kw_only=True):
 def main(args: IndexArtifact) -> None:
     rows = []
     for path in args.stored:
-        file = slashed(os.path.relpath(path.resolve(), args.out.parent.resolve()))
+        # A store may be a link to another disk, which stays when the project moves.
+        results = Path(os.path.commonpath([path, args.out]))
+        shard = results.resolve() / path.relative_to(results)
+        file = slashed(os.path.relpath(shard, args.out.parent.resolve()))
         rows += [ArtifactRow(key, file) for key in open_files(args.kind, args.dataset, [path])]
     skipped = [*args.listing_problems, *read_problems("", *args.skipped_tables)]
     if args.kind != "pseudolabels":  # These may be for a small part of the dataset.

@@ -65,7 +65,7 @@ def test_an_edited_image_is_not_replaced(out, extract):
     assert (out / "a/b/img_00002.jpg").read_text() == "mine"
 
 
-def test_other_videos_need_another_folder_but_moved_ones_do_not(tmp_path, out):
+def test_other_videos_need_another_folder_even_if_the_first_are_gone(tmp_path, out):
     folder = ImageFolder(
         out, "mine", shutil.copytree(tmp_path / "videos", tmp_path / "new"), "frame_images"
     )
@@ -73,6 +73,10 @@ def test_other_videos_need_another_folder_but_moved_ones_do_not(tmp_path, out):
         folder.claim(["x"])
 
     shutil.rmtree(tmp_path / "videos")
+    with pytest.raises(ConfigError, match="delete"):
+        folder.claim(["x"])
+
+    (out / ".motion/images/videos.txt").unlink()
     folder.claim(["x"])
 
 

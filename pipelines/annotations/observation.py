@@ -154,7 +154,8 @@ class Observation(NamedTuple):
 
     @property
     def has_only_untimed_marks(self) -> bool:
-        return {event[:3] for event in self.events} == {(*ALWAYS, NOTHING)}
+        rows = {(event.start, event.end, event.label.casefold()) for event in self.events}
+        return rows == {(*ALWAYS, NOTHING)}
 
     @property
     def coded_subjects(self) -> set[str]:

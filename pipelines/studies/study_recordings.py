@@ -82,12 +82,13 @@ def drop_marks_of_detections(
 ) -> Iterator[Observation]:
     """Keep a list of marked recordings from counting as a correction that deletes all events."""
     mark_lists = _find_mark_lists(observations)
-    with_events = [part for part in observations if part.file not in mark_lists]
-    detected = {part.video for part in with_events if part.is_detected}
-    detected -= {part.video for part in with_events if not (part.is_detected or part.is_blank)}
+    detected = {part.video for part in observations if part.is_detected}
     for part in observations:
         if part.file in mark_lists and part.video in detected:
-            text = f"{part.file} is not used for a model's detections. Mark them in `motion label`"
+            text = (
+                f"{part.file} is not used beside a model's detections. Mark them in "
+                "`motion label`, or move their file away"
+            )
             assumptions.append(Assumption("file", text, part.video))
         else:
             yield part

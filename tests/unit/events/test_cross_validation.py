@@ -138,15 +138,19 @@ def test_marks_need_no_times_but_alone_they_are_clips(mice, older):
     assert not annotated(mice).recordings
 
 
-@pytest.mark.parametrize("source", ["search", "table"])
-def test_marks_without_times_replace_no_events(tmp_path, monkeypatch, source):
+@pytest.mark.parametrize("source", ["search", "predictions", "table"])
+@pytest.mark.parametrize("label", ["nothing", "Nothing"])
+def test_marks_without_times_replace_no_events(tmp_path, monkeypatch, source, label):
     monkeypatch.chdir(tmp_path)
     recording = searched("a.avi", (1, 4, "groom", 0.9))
     if source == "search":
         write_search("events.csv", recording)
+        Path("pecks.csv").write_text("video,start,end,label\na.avi,8,8,peck\n")
+    elif source == "predictions":
+        Path("a_predictions.csv").write_text("start,end,label\n1,4,groom\n")
     else:
         Path("a.csv").write_text("start,end,what\n1,4,groom\n")
-    Path("intervals.csv").write_text("video,start,end,label\na.avi,,,nothing\n")
+    Path("intervals.csv").write_text(f"video,start,end,label\na.avi,,,{label}\n")
     Path("sessions.csv").write_text("video,start,treatment\na.avi,10:30,nothing\n")
 
     assert time_budget(".")["total"].sum() == 3

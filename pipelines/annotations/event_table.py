@@ -27,7 +27,6 @@ from pipelines.annotations.timed_events import NOTHING, Event, checked
 from pipelines.annotations.variable_columns import read_variable_columns
 from pipelines.io.csv_rows import TABLE_ENDINGS, CsvRow, Table, read_table
 from pipelines.io.errors import DatasetError, listed
-from pipelines.settings.datasets import CsvOptions
 
 Values = Mapping[str, str]
 
@@ -53,16 +52,22 @@ def _table_of(file: EventFile) -> Table:
     return table._replace(rows=[CsvRow(line, name | values) for line, values in table.rows])
 
 
-def _has_events(file: EventFile) -> bool:
-    if not file.has_columns(EVENT_COLUMNS, event_columns) and not _is_named_after_video(file):
+def _has_event_columns(file: EventFile) -> bool:
+    return file.has_columns(EVENT_COLUMNS, event_columns) or _is_named_after_video(file)
+
+
+def has_only_untimed_marks(file: EventFile) -> bool:
+    if not _has_event_columns(file):
         return False
     rows = [row.values for row in _table_of(file).rows]
-    has_times = any(values["start"] and end_column(values) for values in rows)
-    has_only_marks = {values["label"].casefold() for values in rows} == {NOTHING}
-    has_only_marks &= not any(_has_time(values, "start") for values in rows)
-    # Under the usual name, it would replace the events of all other files.
-    if has_only_marks and file.path.name.casefold() != CsvOptions(root=".").annotations:
-        return True
+    labels = {values["label"].casefold() for values in rows}
+    return labels == {NOTHING} and not any(_has_time(values, "start") for values in rows)
+
+
+def _has_events(file: EventFile) -> bool:
+    if not _has_event_columns(file):
+        return False
+    has_times = any(row.values["start"] and end_column(row.values) for row in _table_of(file).rows)
     return has_times or observed_path(file.path).is_file()
 
 

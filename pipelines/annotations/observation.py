@@ -153,11 +153,6 @@ class Observation(NamedTuple):
         return not (self.events or self.chapter.extents or self.subjects or self.is_explicit)
 
     @property
-    def has_only_untimed_marks(self) -> bool:
-        rows = {(event.start, event.end, event.label.casefold()) for event in self.events}
-        return rows == {(*ALWAYS, NOTHING)}
-
-    @property
     def coded_subjects(self) -> set[str]:
         return {event.subject for event in self.events if event.label != NOTHING}
 

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from pipelines.annotations.answers import ANSWERS, has_answers
 from pipelines.annotations.assumptions import Assumption
+from pipelines.annotations.event_table import has_only_untimed_marks
 from pipelines.annotations.sheets import EventFile
 from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS
 from pipelines.io.errors import DatasetError
@@ -22,6 +23,12 @@ class Unread(NamedTuple):
 
 _AS_TABLE = "save the events as a table with columns video, start, end and label"
 _NO_EVENTS = Unread("no event times", "name the columns video, start, end and label")
+_UNTIMED_MARKS = Unread(
+    "only marks without times",
+    "such rows count only in the table that has your annotated events. With another format, add "
+    "recordings without events in its program, and set `fully_marked: true` for training if every "
+    "event is annotated",
+)
 _WORKBOOK = Unread("a workbook", "save it in the spreadsheet as 'CSV UTF-8'")
 UNNAMED = Unread("unknown recording", "name the file after its recording, or add a column video")
 PREDICTED = Unread("predictions", "once they are corrected, end the name with _labels instead")
@@ -78,6 +85,8 @@ def why_not_read(path: Path) -> Unread | None:
         return _BY_ENDING[ending]
     if has_answers(file):
         return Unread("answers to `motion ask`", f"only {ANSWERS} is read, and only for training")
+    if ending in TABLE_ENDINGS and has_only_untimed_marks(file):
+        return _UNTIMED_MARKS
     patterns = {_VIDEO_NAME: _NO_EVENTS} if ending in TABLE_ENDINGS else _BY_CONTENT.get(ending, {})
     text = file.beginning if patterns else ""
     if _BUDGET.match(text):

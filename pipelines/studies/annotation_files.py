@@ -71,11 +71,7 @@ def read_files(
             readings[file] = content
         elif content:
             unread[file] = content
-    parts = [part for reading in readings.values() for part in reading.observations]
-    has_only_marks = parts and all(
-        part.has_only_untimed_marks and not part.is_detected for part in parts
-    )
-    if is_for_training or (readings and not has_only_marks):
+    if readings or is_for_training:
         return StudyFiles(readings, unread, invalid, table)
     return _read_predictions(path, unread, open_file)
 

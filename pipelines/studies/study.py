@@ -28,11 +28,7 @@ from pipelines.io.system import command_line
 from pipelines.studies.annotation_files import StudyFiles, read_files
 from pipelines.studies.precedence import drop_searches_with_review, keep_reviewed
 from pipelines.studies.search_tables import add_decisions, report_changed_recordings
-from pipelines.studies.study_recordings import (
-    combine_files,
-    drop_lookalikes,
-    drop_marks_of_detections,
-)
+from pipelines.studies.study_recordings import combine_files, drop_lookalikes
 from pipelines.studies.study_videos import Matches, RecordingIndex, VideoMatcher
 
 
@@ -122,7 +118,6 @@ def _assemble(
 
     observations: Observations = _place_in_recordings(readings, matches, not source.dataset)
     observations = drop_searches_with_review(observations)
-    observations = [*drop_marks_of_detections(observations, assumptions)]
     if source.dataset:
         observations = [*_drop_unreviewed(observations, assumptions)]
     for steps in STUDY_STEPS:

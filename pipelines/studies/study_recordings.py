@@ -69,31 +69,6 @@ def reconcile(
     return sides
 
 
-def _find_mark_lists(observations: Observations) -> set[Path]:
-    """Return the files that have only marks without times. They never replace another's events."""
-    others = {
-        part.file for part in observations if part.is_detected or not part.has_only_untimed_marks
-    }
-    return {part.file for part in observations} - others
-
-
-def drop_marks_of_detections(
-    observations: Observations, assumptions: list[Assumption]
-) -> Iterator[Observation]:
-    """Keep a list of marked recordings from counting as a correction that deletes all events."""
-    mark_lists = _find_mark_lists(observations)
-    detected = {part.video for part in observations if part.is_detected}
-    for part in observations:
-        if part.file in mark_lists and part.video in detected:
-            text = (
-                f"{part.file} is not used beside a model's detections. Mark them in "
-                "`motion label`, or move their file away"
-            )
-            assumptions.append(Assumption("file", text, part.video))
-        else:
-            yield part
-
-
 def drop_lookalikes(observations: Observations, assumptions: list[Assumption]) -> Observations:
     """Drop tables that may list zones or stimuli, and share no class with the other files.
 
@@ -102,13 +77,11 @@ def drop_lookalikes(observations: Observations, assumptions: list[Assumption]) -
     >>> drop_lookalikes([coded, zones], []) == [coded]
     True
     """
-    mark_lists = _find_mark_lists(observations)
-    coded = [observation for observation in observations if observation.file not in mark_lists]
-    origins = [observation.origin for observation in coded if observation.events]
+    origins = [observation.origin for observation in observations if observation.events]
     best_origin = min(origins, default=Origin.EVENTS)
     annotated_videos = {
         observation.video
-        for observation in coded
+        for observation in observations
         if not observation.is_guessed and observation.origin == best_origin
     }
 
@@ -228,8 +201,6 @@ def _extend_passes(
         for observation in recording.observations:
             coding_pass = pass_of_file[observation.file]
             coded[coding_pass] |= classes_by_file[observation.file]
-            if observation.has_only_untimed_marks and not classes_by_file[observation.file]:
-                continue  # A list of the marked recordings is no pass, and covers all behaviours.
             if len(recording.files) > 1 and not observation.review:
                 gaps = observation.unobserved
                 delegated[coding_pass] |= {label for label in gaps if ALWAYS in gaps[label]}

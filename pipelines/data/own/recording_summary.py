@@ -72,7 +72,7 @@ def remarks_on(root: Path, options: CsvOptions, table: Path) -> list[str]:
             f"is annotated, add `fully_marked: true` below `root: {options.root}` in the YAML "
             "file that `motion train` wrote. To mark only some intervals, add "
             f"rows for them with label {NOTHING} to your event table. With another format, put "
-            "them into a table of their own, such as intervals.csv"
+            "them into a table of their own, such as intervals.csv, with their times"
         )
     return messages
 

@@ -186,9 +186,6 @@ def _read(
         return AnnotatedDataset()
     selection = Selection(tiers=options.tiers or ())
     study = read_study(StudySource(path, selection, options.frame_rate, dataset=root))
-    parts = [part for source in study.recordings.values() for part in source.observations]
-    if parts and not study.invalid and all(part.has_only_untimed_marks for part in parts):
-        return AnnotatedDataset(unread=study.unread)  # a list of background clips
     # Pose tables without a recording are reported by the check of track files, not here.
     missing = {
         name

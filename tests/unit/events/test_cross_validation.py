@@ -1,6 +1,5 @@
 """What cross-validation holds out, and what it takes for the truth."""
 
-import os
 from pathlib import Path
 
 import msgspec
@@ -125,17 +124,15 @@ def test_a_review_brings_its_variable_into_the_folds(mice, tmp_path_factory, mon
     assert (len({recording.group for recording in recordings}), warnings) == (2, [])
 
 
-@pytest.mark.parametrize("older", ["intervals.csv", "mice.boris"])
-def test_marks_need_no_times_but_alone_they_are_clips(mice, older):
-    Path("intervals.csv").write_text("video,start,end,label\na1.mp4,,,nothing\nnew.mp4,,,nothing\n")
-    os.utime(older, (0, 0))
+@pytest.mark.parametrize("video", ["a1.mp4", "a1"])
+def test_a_table_of_marks_without_times_is_reported_and_not_read(mice, video):
+    before = annotated(mice).recordings
+    Path("intervals.csv").write_text(f"video,start,end,label\n{video},,,nothing\n")
 
-    marked = {one.path: len(one.events) for one in annotated(mice).recordings if one.marked}
+    dataset = annotated(mice)
 
-    assert marked == {"a1.mp4": 1, "new.mp4": 0}
-    assert not any(one.unobserved for one in annotated(mice).recordings)
-    Path("mice.boris").unlink()
-    assert not annotated(mice).recordings
+    assert dataset.recordings == before
+    assert "marks" in dataset.unread[Path(mice.root, "intervals.csv")].kind
 
 
 @pytest.mark.parametrize("source", ["search", "predictions", "table"])

@@ -184,8 +184,11 @@ def test_what_sbatch_receives_for_each_kind_of_job(submit):
     files += [EVENTS, "results/demo.html", "results/predictions/smoke/demo_smoke.csv"]
     files += ["results/evaluation/action_smoke/random/split1/seed0/detections.parquet"]
     files += ["results/evaluation/ucf101/stc/split1/seed0/retrieval.parquet"]
+    # More clusters than the two training videos would be refused.
+    sections = [f"pretraining.{name}.options.kmeans" for name in ("video_la", "video_la_idt")]
+    keys = [f"presets.paper.{name}.num_clusters=2" for name in (*sections, "clustering.vectors")]
 
-    check_golden("each kind of job", submit(files, {})[0])
+    check_golden("each kind of job", submit(files, {}, "--config", f"set={' '.join(keys)}")[0])
 
 
 @pytest.mark.parametrize(

@@ -184,3 +184,18 @@ def test_a_project_keeps_its_former_recipes_until_one_line_switches_them(workspa
     assert times(work, model) == before
     assert "finetune" not in work.counts(model)
     assert "finetune" in work.counts(model, overlay={"legacy_recipes": False})
+
+
+def test_corrected_person_boxes_replace_a_finished_shard_without_any(workspace):
+    work = workspace(
+        datasets={"mine": {"root": "clips", "labels": "none"}},
+        presets={"paper": {"trajectories": {"people": {"detector": "file", "path": "boxes.csv"}}}},
+    )
+    write_recording(work.folder / "clips/a.avi", 5, 10)
+    shard = "results/trajectories/boxes/paper/mine/shard-0000-of-0001.parquet"
+    header = "video_id,frame,x1,y1,x2,y2,score"
+    for rows in ([], ["mine/a,0,1,2,30,40,0.9"]):
+        (work.folder / "boxes.csv").write_text("\n".join([header, *rows]))
+        work.make(shard)
+
+        assert len(pd.read_parquet(work.folder / shard)) == len(rows)

@@ -103,8 +103,10 @@ def _join_bouts(
     earlier: Observation, later: Observation, cut: float
 ) -> tuple[Observation, Observation]:
     """Move the first piece of each bout across the cut into `later`, where it may go on again."""
-    if earlier.chapter.session == later.chapter.session != "":
-        tolerance = _ROUNDING_SECONDS
+    if is_one_session := earlier.chapter.session == later.chapter.session != "":
+        # BORIS's length of the video decides where the first piece ends, and may be too short.
+        stated_seconds = earlier.chapter.playlist[earlier.chapter.number][1] or earlier.seconds
+        tolerance = _ROUNDING_SECONDS + max(0.0, earlier.seconds - stated_seconds)
         bouts = [
             bout._replace(start=cut + bout.start, end=cut + bout.end)
             for bout in later.chapter.split_bouts
@@ -117,6 +119,8 @@ def _join_bouts(
     for bout in bouts:
         resumed = max(bout.start, cut)
         heads = [e for e in _list_alike(before, bout) if round(resumed - e.end, 6) <= tolerance]
+        if is_one_session:  # If that length is too long, the piece may have been clipped to 0 s.
+            heads += [e for e in before if e == bout._replace(start=cut, end=cut)]
         tails = [e for e in _list_alike(after, bout) if e.start == resumed]
         if heads and tails:  # There are several if bouts overlap, as with different modifiers.
             head = min(heads, key=lambda event: (-event.end, abs(event.start - bout.start)))

@@ -9,7 +9,7 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from pipelines import time_budget
+from pipelines import agreement, time_budget
 from pipelines.io.errors import ConfigError
 from tests.annotation_files import write_eaf
 from tests.films import write_moving_square
@@ -199,6 +199,21 @@ def test_a_detection_may_lack_the_last_incomplete_step(end, num_bouts):
     budget = time_budget(write_search("events.csv", *parts), variables=variables, trial="run")
 
     assert budget["events"][0] == num_bouts
+
+
+@pytest.mark.parametrize(("stated", "start", "total"), [(3.5, 2, 4), (5.4, 5.2, 1), (5.4, 2, 4)])
+def test_a_bout_stays_whole_if_boris_has_another_length_of_a_video(stated, start, total):
+    lengths = {"a.avi": stated, "b.avi": 5}
+    for video in lengths:
+        write_video(video)
+    bout = ("", "groom", start, stated + 1)
+    trial = observation(bout, videos=[*lengths], media_info={"length": lengths})
+    first, second = (project(f"{name}.boris", trial=trial) for name in ("anna", "ben"))
+
+    budget = time_budget(first, trial="boris_observation")
+
+    assert budget.loc[0, ["events", "total"]].tolist() == pytest.approx([1, total])
+    assert agreement(first, second)["matched"][0] == 1
 
 
 def test_without_the_option_one_line_names_it(caplog):

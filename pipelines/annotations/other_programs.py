@@ -25,9 +25,9 @@ _AS_TABLE = "save the events as a table with columns video, start, end and label
 _NO_EVENTS = Unread("no event times", "name the columns video, start, end and label")
 _UNTIMED_MARKS = Unread(
     "only marks without times",
-    "such rows count only in the table that has your annotated events. With another format, add "
-    "recordings without events in its program, and set `fully_marked: true` for training if every "
-    "event is annotated",
+    "such rows count only in the table that has your annotated events. In BORIS or ELAN, add the "
+    "recordings without events there. Otherwise keep only their rows here, each from 0 to the "
+    "video's end. For training, set `fully_marked: true` if every event is annotated",
 )
 _WORKBOOK = Unread("a workbook", "save it in the spreadsheet as 'CSV UTF-8'")
 UNNAMED = Unread("unknown recording", "name the file after its recording, or add a column video")

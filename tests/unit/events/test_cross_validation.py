@@ -135,6 +135,16 @@ def test_a_table_of_marks_without_times_is_reported_and_not_read(mice, video):
     assert "marks" in dataset.unread[Path(mice.root, "intervals.csv")].kind
 
 
+def test_a_mark_with_times_gives_a_zero_beside_labels_of_audacity(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for video in ("a.avi", "b.avi"):
+        searched(video)
+    Path("a.txt").write_text("1.0\t4.0\tgroom\n")
+    Path("intervals.csv").write_text("video,start,end,label\nb.avi,0,20,nothing\n")
+
+    assert time_budget(".")["total"].tolist() == [3, 0]
+
+
 @pytest.mark.parametrize("source", ["search", "predictions", "table"])
 @pytest.mark.parametrize("label", ["nothing", "Nothing"])
 def test_marks_without_times_replace_no_events(tmp_path, monkeypatch, source, label):

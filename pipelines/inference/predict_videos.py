@@ -60,7 +60,7 @@ def write_results(
 ) -> None:
     """Write predictions with their embeddings; `video_ids` default to the videos' paths.
 
-    An existing file with further columns is renamed to .bak.
+    An existing file with other columns is renamed to .bak.
     """
     videos = [_as_text(row.video) for row in results]
     rows = [
@@ -73,7 +73,7 @@ def write_results(
         "folder": Path.cwd().as_posix(),
     }
     frame = pd.DataFrame(rows, columns=RESULTS_SCHEMA.names)
-    if path.is_file() and not {*read_columns(path)} <= {*ResultRow._fields}:
+    if path.is_file() and read_columns(path) not in ([], RESULTS_SCHEMA.names):
         _rename_to_backup(path)
     write_table(path, frame, RESULTS_SCHEMA, {**stamp, **metadata})
 

@@ -111,12 +111,15 @@ def test_a_command_replaces_its_own_output(project, line):
 
 
 @pytest.mark.slow
-def test_a_table_whose_columns_a_script_has_changed_is_kept_and_replaced(project):
+@pytest.mark.parametrize(
+    "edit", [lambda table: table.assign(cluster=1), lambda table: table.drop(columns="video_id")]
+)
+def test_a_table_whose_columns_a_script_has_changed_is_kept_and_replaced(project, edit):
     with pytest.raises(PipelineError, match="another file"):
         run("predict model clips -o index.parquet")
     run("predict model clips -o out.csv")
     pd.read_csv("out.csv")[["video", "predicted"]].to_csv("out.csv")
-    pd.read_parquet("index.parquet").assign(cluster=1).to_parquet("index.parquet", index=True)
+    edit(pd.read_parquet("index.parquet")).to_parquet("index.parquet")
 
     for command, name in (("predict", "out.csv"), ("embed", "index.parquet")):
         edited = Path(name).read_bytes()

@@ -295,7 +295,8 @@ class Datasets:
             total = choose_shard_count(dataset, num_videos, RESULTS)
         elif dataset in self._settings.user_sharded or self.adapter(dataset).is_generated:
             total = configured
-            if total > max(num_videos, FEW_SHARDS) and self.is_main_process:
+            is_new = not _present_counts(dataset, RESULTS)  # Later, a change repeats all jobs.
+            if total > max(num_videos, FEW_SHARDS) and is_new and self.is_main_process:
                 log.info(
                     f"Dataset {dataset}: num_shards is {total}, but it has only {num_videos} "
                     "videos. A lower number saves empty jobs"

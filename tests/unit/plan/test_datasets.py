@@ -77,6 +77,19 @@ def test_the_number_that_a_user_sets_is_not_lowered(make_plan):
     assert len(make_plan(datasets={"ucf101": {"num_shards": 52}}).datasets.shards("ucf101")) == 52
 
 
+@pytest.mark.parametrize("has_results", [False, True])
+def test_fewer_shards_are_advised_only_before_the_first_run(make_plan, caplog, has_results):
+    write_ucf101(Path("data/ucf101"))
+    if has_results:
+        Path("results/data/ucf101/probed").mkdir(parents=True)
+        Path("results/data/ucf101/probed/shard-0000-of-0052.parquet").touch()
+
+    with caplog.at_level("INFO"):
+        make_plan(datasets={"ucf101": {"num_shards": 52}}).datasets.shards("ucf101")
+
+    assert ("num_shards" in caplog.text) != has_results
+
+
 @pytest.mark.slow
 def test_the_student_decodes_exactly_the_clips_that_its_teacher_can_label(make_plan):
     Path("pool").mkdir()

@@ -35,23 +35,23 @@ def new_token() -> str:
 
 
 def shard_tokens(paths: Iterable[Path]) -> list[str]:
-    return _read(_tokens_path(path) for path in paths if is_shard(path))
+    return _read(tokens_path(path) for path in paths if is_shard(path))
 
 
 def folder_tokens(folders: Iterable[Path]) -> list[str]:
     """Return the tokens of all shards that these folders have had, whatever their number."""
     patterns = [folder / SHARD_PATTERN for folder in folders if folder.is_relative_to(RESULTS)]
-    paths = map(_tokens_path, patterns)
+    paths = map(tokens_path, patterns)
     return _read(file for path in paths for file in path.parent.glob(path.name))
 
 
 def add_tokens(shard: Path, tokens: Iterable[str]) -> None:
     former = shard_tokens([shard])
     if (merged := sorted({*former, *tokens})) != former:
-        write_text(_tokens_path(shard), "\n".join(merged))
+        write_text(tokens_path(shard), "\n".join(merged))
 
 
-def _tokens_path(shard: Path) -> Path:
+def tokens_path(shard: Path) -> Path:
     return TOKENS / shard.relative_to(RESULTS).with_suffix(".txt")
 
 

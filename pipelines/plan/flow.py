@@ -6,6 +6,7 @@ from functools import cache
 from pathlib import Path
 
 from pipelines.io.errors import ConfigError
+from pipelines.io.forcing import tokens_path
 from pipelines.plan.plan import Plan, planned_digest
 from pipelines.plan.stage import Stage, addressed
 from pipelines.plan.storage import codec_of, with_codec
@@ -62,7 +63,8 @@ def extract_edges(plan: Plan, preset: str) -> Stage:
 def stand_in_for_frames(plan: Plan, stage: str, dataset: str, shard: str) -> list[str]:
     """Return the table of a shard's videos, if the job's frames are temporary or were deleted.
 
-    Without it, Snakemake could not tell that a video was replaced after the job had finished.
+    Without it, Snakemake could not tell that a video was replaced after the job had finished. The
+    shard's tokens likewise tell that its frames were forced.
     """
     made_from = plan.stages[stage].made_from
     if "probed" in made_from:
@@ -70,12 +72,13 @@ def stand_in_for_frames(plan: Plan, stage: str, dataset: str, shard: str) -> lis
     store = made_from.get("frames_or_flow") or f"frames/{made_from['frames']}"
     if not store.startswith("frames/"):
         return []
+    frames = Path("results", store, dataset, f"shard-{shard}.h5")
     if not plan.settings.compute["temporary_frames"]:
-        folder = Path("results", store, dataset)
-        was_decoded = (folder / f"skipped/shard-{shard}.parquet").exists()
-        if not was_decoded or (folder / f"shard-{shard}.h5").exists():
+        was_decoded = (frames.parent / f"skipped/shard-{shard}.parquet").exists()
+        if not was_decoded or frames.exists():
             return []
-    return [f"results/data/{dataset}/probed/shard-{shard}.parquet"]
+    table, tokens = f"results/data/{dataset}/probed/shard-{shard}.parquet", tokens_path(frames)
+    return [table, tokens.as_posix()] if tokens.exists() else [table]
 
 
 def flow_of_edges(edges: Section) -> str:

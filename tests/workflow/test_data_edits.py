@@ -256,6 +256,18 @@ def test_forced_shards_renew_their_networks_in_a_later_run_and_only_once(finishe
     assert computed_rules(project) == {"decode_frames", "extract_flow"}
 
 
+def test_forced_frames_renew_their_flow_although_they_are_temporary(finished):
+    project = finished(Table5)
+    temporary = "--cores", "2", "--config", "compute.temporary_frames=true"
+    project.command = "make", "results/frames/smoke/ucf101/index.parquet", *temporary
+    assert computed_rules(project, "--forcerun", "decode_frames") == {"decode_frames"}
+
+    teacher = "results/training/teacher/smoke/ucf101.split1.flow.seed0/model.pt"
+    project.command = "make", teacher, *temporary
+    assert computed_rules(project) == {"decode_frames", "extract_flow", "train_teacher"}
+    assert "Nothing to be done" in project.motion(*project.command).stdout
+
+
 @pytest.mark.parametrize("is_cancelled", [False, True])
 def test_a_job_stays_forced_until_it_has_finished(finished, is_cancelled):
     project = finished(Table5)

@@ -6,7 +6,7 @@ from collections.abc import Container, Iterable
 from pathlib import Path
 
 from pipelines.io.atomic import write_text
-from pipelines.io.forcing import request_path
+from pipelines.io.forcing import is_shard, request_path
 from pipelines.io.former_outputs import BENCHMARK, LOG, FormerOutputs
 from pipelines.plan.job import Snakemake
 from pipelines.runner.job_inputs import is_training
@@ -86,6 +86,12 @@ def describe_forced_links(workflow: Snakemake, links: Iterable[Snakemake]) -> st
     if not paths:
         return ""
     return f"Forcing a link computes nothing. To compute its file, add --forcerun {' '.join(paths)}"
+
+
+def forces_shards(workflow: Snakemake, rules: Container[Snakemake]) -> bool:
+    """Return whether the command line forces shards of these rules, which get new tokens."""
+    jobs = (job for job in workflow.dag.jobs if job.rule in rules)
+    return any(is_shard(Path(job.output[0])) and _is_forced(workflow, job) for job in jobs)
 
 
 def _is_forced(workflow: Snakemake, job: Snakemake) -> bool:

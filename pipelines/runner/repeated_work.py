@@ -33,7 +33,8 @@ def describe_repeated_work(
     if rules := sorted({job.rule.name for job in jobs if is_still_forced(job)}):
         lines.append(
             f"An unfinished run has forced jobs of {listed(rules, MAX_VALUES)}, which are "
-            f"computed now. To cancel that, stop this run and delete {REQUESTS.as_posix()}/."
+            f"computed now. To cancel that, stop this run and delete {REQUESTS.as_posix()}/. "
+            "Forced shards that have finished still renew their networks; see docs/reruns.md."
         )
     return "\n".join(lines)
 

@@ -50,7 +50,7 @@ from pipelines.runner.job_inputs import UNREAD_INPUTS, is_training
 from pipelines.runner.jobs import run_job, single_jobs
 from pipelines.runner.long_jobs import LongJobs
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
-from pipelines.runner.output_keeper import OutputKeeper, describe_forced_links
+from pipelines.runner.output_keeper import OutputKeeper, describe_forced_links, forces_shards
 from pipelines.runner.repeated_work import (
     describe_repeated_work,
     describe_unfrozen_work,
@@ -369,7 +369,13 @@ class SnakemakeRun:
         """Log every failed job with its reason."""
         failed = [job.jobid for job in single_jobs(self._workflow.scheduler.failed)]
         if failed and not self._is_child:
-            logger.error(self._log.failures.summary(failed))
+            logger.error(self._log.failures.summary(failed, self._resume_caveat()))
+
+    def _resume_caveat(self) -> str:
+        """Return a clause against forcing shards again, which would restart their trainings."""
+        if forces_shards(self._workflow, self._reusing_rules):
+            return ", but without the option that forces jobs"
+        return ""
 
     def _keep_legacy_settings(self, is_dry: bool) -> None:
         legacy.save_pins(self._configuration.pins, is_dry)
@@ -409,7 +415,7 @@ class SnakemakeRun:
             if terminal.is_stopping:
                 stopped = "; ".join(job.name for job in terminal.running_jobs())
                 terminal.say(f"Stopped: {stopped}" if stopped else "Stopped.")
-                terminal.say("Run the same command to resume.")
+                terminal.say(f"Run the same command to resume{self._resume_caveat()}.")
                 self._leave()
             if not self._workflow.scheduler or not self._workflow.scheduler.failed:
                 raise

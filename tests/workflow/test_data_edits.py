@@ -20,7 +20,7 @@ import psutil
 import pytest
 from safetensors.numpy import load_file
 
-from pipelines.io.forcing import REQUESTS
+from pipelines.io.forcing import REQUESTS, TOKENS
 from pipelines.models.weights import load_stored_model
 from pipelines.runner.machine import RUN
 from pipelines.runner.reuse import REUSABLE_RULES, REUSED
@@ -78,7 +78,7 @@ def repeating_only(project, *trainings):
 
 
 def interrupt(project, signal_number, is_time):
-    """Start the project's command, and send it a signal as soon as `is_time()`."""
+    """Start the project's command, signal it as soon as `is_time()`, and return its output."""
     with ThreadPoolExecutor(1) as pool:
         run = pool.submit(project.motion, *project.command)
         while not run.done() and not is_time():
@@ -89,6 +89,7 @@ def interrupt(project, signal_number, is_time):
                 os.kill(int(pid), signal_number)
     while any(job.info["cwd"] == str(project.folder) for job in psutil.process_iter(["cwd"])):
         time.sleep(0.1)
+    return run.result().stdout
 
 
 def interrupt_at_random(project):
@@ -266,6 +267,17 @@ def test_forced_frames_renew_their_flow_although_they_are_temporary(finished):
     project.command = "make", teacher, *temporary
     assert computed_rules(project) == {"decode_frames", "extract_flow", "train_teacher"}
     assert "Nothing to be done" in project.motion(*project.command).stdout
+
+
+def test_an_interrupted_forcing_of_shards_is_not_to_be_repeated_and_can_be_cancelled(finished):
+    project = finished(Table5)
+    with project.adding("--forcerun", "extract_flow"):
+        shown = interrupt(project, signal.SIGTERM, lambda: project.files(f"{TOKENS}/**/*.txt"))
+    assert "without the option" in shown
+
+    shutil.rmtree(project.folder / REQUESTS)
+    shutil.rmtree(project.folder / TOKENS)
+    assert computed_rules(project) <= {"extract_flow"}
 
 
 @pytest.mark.parametrize("is_cancelled", [False, True])

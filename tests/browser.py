@@ -98,9 +98,17 @@ class Browser:
         for kind in ("keyDown", "keyUp"):
             self.tell("Input.dispatchKeyEvent", type=kind, key=key, modifiers=modifiers)
 
-    def hold(self, key: str) -> None:
-        text = {"text": key} if len(key) == 1 else {}
-        self.tell("Input.dispatchKeyEvent", type="keyDown", key=key, **text)
+    def hold(self, key: str, is_repeated: bool = False) -> None:
+        text = {"text": key} if len(key) == 1 else {"text": "\r"} if key == "Enter" else {}
+        self.tell("Input.dispatchKeyEvent", type="keyDown", key=key, autoRepeat=is_repeated, **text)
+
+    def click(self, selector: str, num_clicks: int = 1) -> None:
+        """Click an element with the mouse, which moves the focus, unlike its `click()`."""
+        box = self.ask(f"document.querySelector({selector!r}).getBoundingClientRect().toJSON()")
+        about = {"x": box["x"] + 5, "y": box["y"] + 5, "button": "left"}
+        for count in range(1, num_clicks + 1):
+            for kind in ("mousePressed", "mouseReleased"):
+                self.tell("Input.dispatchMouseEvent", type=kind, clickCount=count, **about)
 
     def release(self, key: str) -> None:
         self.tell("Input.dispatchKeyEvent", type="keyUp", key=key)

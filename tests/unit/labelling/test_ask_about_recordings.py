@@ -56,6 +56,13 @@ def test_answers_about_unannotated_video_become_training_data(args, served, tmp_
     with Browser(tmp_path / "profile") as browser:
         browser.open_address(served(ask_handlers(asking)), 900)
         assert browser.ask("document.querySelector('h1').innerText") == f"Is this {LABEL}?"
+        browser.wait_for("isReady")
+        browser.click("[value=no]", num_clicks=2)
+        browser.wait_for("isReady && !isSending && given.length")
+        browser.press("Enter")
+        assert browser.ask("!isSending && given.length") == 1
+        browser.press("u")
+        browser.wait_for("!isSending && !given.length")
         for key, num_given in zip("nuysn", (1, 0, 1, 2, 3), strict=True):
             browser.wait_for("isReady && document.querySelector('#film img').naturalWidth")
             browser.press(key)

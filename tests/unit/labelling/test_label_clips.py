@@ -70,6 +70,44 @@ def test_clips_are_labelled_in_a_browser(folder, served, tmp_path):
         browser.wait_for("document.getElementById('pending').hidden")
 
 
+@pytest.mark.slow
+def test_a_key_or_click_labels_the_clip_on_screen_once(folder, served, tmp_path):
+    for number in range(4):
+        ClipFolder(folder).write_label(number, ("right", "down")[number % 2])
+    expected = labels_in(folder / "annotations.csv")
+    with Browser(tmp_path / "profile") as browser:
+
+        def expect(label_expression):
+            browser.wait_for("typeof shown === 'number' && suggestion")
+            expected[browser.ask("state.clips[shown].name")] = browser.ask(label_expression)
+
+        def check():
+            browser.wait_for("waiting.length === 0")
+            assert labels_in(folder / "annotations.csv") == expected
+
+        browser.open_address(served(answers(folder)), 1200)
+        expect("state.classes[0]")
+        browser.press("1")
+        browser.hold("1", is_repeated=True)
+        check()
+
+        # Click the class that the next clip's suggestion is not.
+        browser.wait_for("suggestion")
+        index = browser.ask("1 - state.classes.indexOf(state.clips[upcoming()[0]].guess.label)")
+        expect(f"state.classes[{index}]")
+        browser.click(f"#classes button:nth-child({index + 1})", num_clicks=2)
+        expect("suggestion.label")
+        browser.press("Enter")
+        browser.hold("Enter", is_repeated=True)
+        check()
+
+        # A labelled clip shows no suggestion, so Enter accepts none.
+        browser.press("ArrowLeft")
+        browser.ask("state.clips[shown].guess = {label: 'hidden'}; draw()")
+        browser.press("Enter")
+        check()
+
+
 def test_classes_keep_their_keys_also_when_labelling_starts_again(folder):
     labelling = Labelling(ClipFolder(folder))
     for clip, name in enumerate(("wave", "hug", "bow", "arm")):

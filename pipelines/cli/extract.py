@@ -111,7 +111,7 @@ def _extract_images(args: argparse.Namespace) -> None:
     from pipelines.artifacts.image_folder import ImageFolder
     from pipelines.artifacts.image_store import ImageStore
     from pipelines.artifacts.index_artifact import listed_files
-    from pipelines.cli.extract_settings import dataset_name, save_settings
+    from pipelines.cli.extract_settings import dataset_name, save_settings, warn_of_shallow_pyramid
 
     files, name, kind = _video_files(args.folder), dataset_name(args.folder), IMAGES[args.kind]
     out = ImageFolder(args.out, name, args.folder, kind) if args.out else None
@@ -126,6 +126,8 @@ def _extract_images(args: argparse.Namespace) -> None:
     settings = save_settings(name, args.folder, len(files), changes)
     index = Path("results/artifacts", name, name, f"{kind}.parquet")
     _make(index, [settings], files, args)
+    if args.kind in METHOD_KEYS:
+        warn_of_shallow_pyramid(settings, args.kind)
     if out:
         store = ImageStore(listed_files(index))
         try:

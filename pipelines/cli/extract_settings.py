@@ -25,6 +25,9 @@ HEADER = """\
 """
 # A new video repeats its shard, and so does an interruption. Each shard costs a job's start-up.
 MAX_SINGLE_VIDEOS, VIDEOS_PER_SHARD, MAX_SHARDS = 64, 50, 2000
+# TV-L1's pyramid ends at 16 px, so it is as deep as any frame allows. OpenCV's five levels lose
+# motion of over about 20 px.
+NUM_SCALES = 32
 
 
 def dataset_name(folder: Path) -> str:
@@ -72,6 +75,19 @@ def save_settings(name: str, folder: Path, num_videos: int, changes: Section) ->
     return path
 
 
+def warn_of_shallow_pyramid(path: Path, kind: str) -> None:
+    """Legacy (0.13): its settings keep OpenCV's pyramid, and so their flow and edge images."""
+    motion = read_config_file(path)["presets"][path.stem].get("motion") or {}
+    flow, edges = motion.get("flow") or {}, motion.get("edges") or {}
+    method = flow.get("source", "tvl1") if kind == "flow" else edges.get("flow", "raft")
+    if str(method).startswith("tvl1") and "num_scales" not in (flow.get("tvl1") or {}):
+        log.warning(
+            f"{path}: motion of over about 20 px gives wrong {kind}. To follow it and compute the "
+            f"images again, set presets.{path.stem}.motion.flow.tvl1.num_scales to {NUM_SCALES}; "
+            "to keep them without this warning, to 5"
+        )
+
+
 def _num_shards(num_videos: int) -> int:
     for_many = min(MAX_SHARDS, math.ceil(num_videos / VIDEOS_PER_SHARD))
     return max(FEW_SHARDS, min(num_videos, MAX_SINGLE_VIDEOS), for_many)
@@ -89,7 +105,7 @@ def _initial_settings(name: str, folder: Path, num_videos: int) -> Section:
             name: {
                 "base": "paper",
                 "frames": {"target_fps": None, "max_frames": None},
-                "motion": {"edges": {"flow": "tvl1"}},
+                "motion": {"flow": {"tvl1": {"num_scales": NUM_SCALES}}, "edges": {"flow": "tvl1"}},
                 "trajectories": {"max_height_px": None},
             }
         },

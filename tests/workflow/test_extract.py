@@ -5,6 +5,8 @@ import shlex
 import shutil
 from pathlib import Path
 
+import cv2
+import msgspec
 import numpy as np
 import pandas as pd
 import pytest
@@ -12,9 +14,11 @@ import yaml
 
 from pipelines import load_artifact
 from pipelines.artifacts.fisher_table import is_fisher_table
-from pipelines.cli.extract_settings import dataset_name, save_settings
+from pipelines.cli.extract_settings import dataset_name, save_settings, warn_of_shallow_pyramid
 from pipelines.cli.main import build_parser, main
+from pipelines.flow.methods import build_flow
 from pipelines.io.errors import ConfigError
+from pipelines.settings.motion import FlowConfig, RaftParameters
 from tests.workflow.workspace import REPOSITORY, Workspace
 
 PAGE = (REPOSITORY / "docs/extract.md").read_text("utf-8")
@@ -176,3 +180,24 @@ def test_namesakes_keep_their_own_settings(tmp_path, monkeypatch):
         path = save_settings(dataset_name(folder.absolute()), folder, 3, {})
         preset = yaml.safe_load(path.read_text())["presets"][path.stem]
         assert preset["motion"]["images"]["size"] == size
+
+
+@pytest.mark.slow
+def test_new_settings_follow_fast_motion_and_older_ones_get_a_warning(
+    tmp_path, monkeypatch, caplog
+):
+    monkeypatch.chdir(tmp_path)
+    path = save_settings("videos_extract", tmp_path, 1, {})
+    settings = yaml.safe_load(path.read_text())
+    config = msgspec.convert(settings["presets"][path.stem]["motion"].pop("flow"), FlowConfig)
+    noise = np.random.default_rng(0).integers(0, 256, (12, 17, 3), np.uint8)
+    scene = cv2.resize(noise, (370, 256), interpolation=cv2.INTER_CUBIC)
+
+    (flow,) = build_flow("tvl1", config, RaftParameters())[0]([scene[:, 30:], scene[:, :-30]])
+
+    assert np.mean(abs(flow[0, :, :-40] - 30) > 1) < 0.05
+    warn_of_shallow_pyramid(path, "edges")
+    assert not caplog.text
+    path.write_text(yaml.safe_dump(settings))
+    warn_of_shallow_pyramid(path, "edges")
+    assert "motion.flow.tvl1.num_scales" in caplog.text

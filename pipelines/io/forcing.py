@@ -1,12 +1,12 @@
 """The record of what a user has forced, as after the repair of a faulty library.
 
-A forced job has a request until it has finished, so that a later run computes it if this one is
-interrupted.
+Once a forced job has started, all forced jobs of its rule have a request until they have finished,
+so that a later run computes them if this one is interrupted.
 
 A shard is identified by its inputs, since hashing its gigabytes would keep a GPU waiting. Forcing
-may give it other content from the same inputs, so it then gets a token, which the shards derived
-from it inherit. Tokens are part of the digests of its readers. They are stored outside the shard's
-folder: deleting that must not bring back the networks from before the repair.
+may give it other content from the same inputs, so it then gets a token of that content, which the
+shards derived from it inherit. Tokens are part of the digests of its readers. They are stored
+outside the shard's folder: deleting that must not bring back the networks from before the repair.
 """
 
 import uuid
@@ -30,7 +30,15 @@ def is_shard(path: Path) -> bool:
     return path.match(SHARD_PATTERN) and path.is_relative_to(RESULTS)
 
 
+def content_token(shard: Path) -> str:
+    """Return SHARD:CONTENT, which is the same whenever this shard has the same arrays."""
+    from pipelines.io.hdf5 import arrays_digest
+
+    return f"{digest_of(shard.as_posix().encode())[:16]}:{arrays_digest(shard)[:32]}"
+
+
 def new_token() -> str:
+    """Legacy (0.13): its tokens were random."""
     return uuid.uuid4().hex
 
 
@@ -46,8 +54,10 @@ def folder_tokens(folders: Iterable[Path]) -> list[str]:
 
 
 def add_tokens(shard: Path, tokens: Iterable[str]) -> None:
+    """Store tokens. Each replaces that of its shard's former content, which may return later."""
     former = shard_tokens([shard])
-    if (merged := sorted({*former, *tokens})) != former:
+    by_shard = {token.partition(":")[0]: token for token in (*former, *tokens)}
+    if (merged := sorted(by_shard.values())) != former:
         write_text(tokens_path(shard), "\n".join(merged))
 
 

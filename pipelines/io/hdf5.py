@@ -21,6 +21,7 @@ from pipelines.io.atomic import atomic_path
 from pipelines.io.errors import ContractError, error_number, reading_artifact, remedy
 
 MAX_ATTRIBUTES = 64
+HASHED_BYTES = 2**25  # read at a time
 
 
 @contextmanager
@@ -98,12 +99,17 @@ def open_checked(path: Path, artifact: str, version: int, rule: str) -> Iterator
 
 
 def arrays_digest(path: Path) -> str:
-    """Hash the datasets of a small file, such as a Fisher encoder, without its provenance."""
+    """Hash a file's datasets, without its provenance."""
     digest = hashlib.sha256()
     with damaged_as_contract_error(path, ""), h5py.File(path, "r") as source:
         for name, dataset in source.items():
             digest.update(f"{name} {dataset.shape} {dataset.dtype}".encode())
-            digest.update(dataset[()].tobytes())
+            if dataset.nbytes <= HASHED_BYTES:
+                digest.update(dataset[()].tobytes())
+                continue
+            num_rows = max(1, HASHED_BYTES * len(dataset) // dataset.nbytes)
+            for start in range(0, len(dataset), num_rows):
+                digest.update(dataset[start : start + num_rows].tobytes())
     return digest.hexdigest()
 
 

@@ -93,7 +93,7 @@ class Failures(logging.Handler):
     def last_reason(self, job_id: int) -> str:
         return self.started[job_id].reasons[-1]
 
-    def summary(self, failed: Collection[int], caveat: str = "") -> str:
+    def summary(self, failed: Collection[int]) -> str:
         """Format some failed jobs, grouped by their reasons."""
         groups = defaultdict[tuple[str, ...], list[Attempts]](list)
         for job in sorted((self.started[number] for number in failed), key=lambda job: job.name):
@@ -106,9 +106,7 @@ class Failures(logging.Handler):
             if jobs[0].pdb_command:
                 details.append(f"debug: {jobs[0].pdb_command}")
             lines += [*(f"  {job.name}" for job in jobs), *(f"    {line}" for line in details)]
-        lines.append(
-            f"Finished work is kept. Fix the cause, then run the same command again{caveat}."
-        )
+        lines.append("Finished work is kept. Fix the cause, then run the same command again.")
         return "\n".join(lines)
 
 

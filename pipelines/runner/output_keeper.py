@@ -25,6 +25,7 @@ class OutputKeeper(logging.Handler):
         self._workflow, self._rules = workflow, rules
         self._has_begun = False
         self._planned: set[Snakemake] = set()
+        self._requested: set[Snakemake] = set()
         self._unfinished: dict[Snakemake, FormerOutputs] = {}  # By started job.
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -37,6 +38,7 @@ class OutputKeeper(logging.Handler):
             started = [job for job in running if job.rule in self._rules]
             self._plan(started if self._has_begun else self._jobs())
             self._has_begun = True
+            self._request(started)
             for job in started:
                 if job not in self._unfinished and not self._workflow.dag.finished(job):
                     self._keep(job)
@@ -49,8 +51,14 @@ class OutputKeeper(logging.Handler):
         new_jobs = [job for job in jobs if job not in self._planned]
         self._planned.update(new_jobs)
         Adoption(self._workflow, self._rules).adopt(new_jobs)
-        for job in new_jobs:
-            if _is_forced(self._workflow, job):
+
+    def _request(self, started: Iterable[Snakemake]) -> None:
+        """Make the forcing of a rule outlast this run, once one of its forced jobs has started."""
+        new_jobs = (job for job in started if job not in self._requested)
+        rules = {job.rule for job in new_jobs if _is_forced(self._workflow, job)}
+        for job in self._jobs() if rules else ():
+            if job.rule in rules and job not in self._requested and _is_forced(self._workflow, job):
+                self._requested.add(job)
                 write_text(request_path(job.output[0]), job.output[0])
 
     def _keep(self, job: Snakemake) -> None:
@@ -89,7 +97,7 @@ def describe_forced_links(workflow: Snakemake, links: Iterable[Snakemake]) -> st
 
 
 def forces_shards(workflow: Snakemake, rules: Container[Snakemake]) -> bool:
-    """Return whether the command line forces shards of these rules, which get new tokens."""
+    """Legacy (0.13): return whether the command line forces shards of these rules."""
     jobs = (job for job in workflow.dag.jobs if job.rule in rules)
     return any(is_shard(Path(job.output[0])) and _is_forced(workflow, job) for job in jobs)
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from pipelines.costs.durations import duration
 from pipelines.io.errors import ConfigError, listed
-from pipelines.io.forcing import REQUESTS, request_path
+from pipelines.io.forcing import REQUESTS, TOKENS, request_path
 from pipelines.io.former_outputs import FORMER, digest_path
 from pipelines.plan.job import Snakemake
 from pipelines.plan.key_names import config_key
@@ -37,6 +37,23 @@ def describe_repeated_work(
             "Forced shards that have finished still renew their networks; see docs/reruns.md."
         )
     return "\n".join(lines)
+
+
+def describe_lasting_forcing(had_tokens: bool) -> str:
+    """Return how to cancel what a stopped run leaves forced, or "".
+
+    `had_tokens` says whether shards were forced before this run; their tokens must stay.
+    """
+    folders = [REQUESTS] if any(REQUESTS.glob("*")) else []
+    if TOKENS.exists() and not had_tokens:
+        folders.append(TOKENS)
+    if not folders:
+        return ""
+    paths = " and ".join(f"{folder.as_posix()}/" for folder in folders)
+    text = f"What was forced goes on in the next run. To cancel that, delete {paths}"
+    if had_tokens:
+        text += ". Forced shards that have finished still renew their networks; see docs/reruns.md"
+    return text
 
 
 def overwrites_hours(jobs: Iterable[Snakemake]) -> bool:

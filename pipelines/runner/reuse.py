@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from pipelines.io.forcing import add_tokens, is_shard, new_token, request_path, shard_tokens
+from pipelines.io.forcing import add_tokens, content_token, is_shard, request_path, shard_tokens
 from pipelines.io.former_outputs import (
     BENCHMARK,
     DIGEST,
@@ -75,11 +75,12 @@ def _reusable_outputs(job: JobVariables) -> Iterator[FormerOutputs]:
     former, output = FormerOutputs(job["output"]), job["output"][0]
     former.forget()
     tokens = shard_tokens(read_inputs(job["input"]))
-    if request_path(output).exists():
+    if is_forced := request_path(output).exists():
         former.prevent_reuse()
-        tokens.append(new_token())
     yield former
     if is_shard(Path(output)):
+        if is_forced:
+            tokens.append(content_token(Path(output)))
         add_tokens(Path(output), tokens)
     request_path(output).unlink(missing_ok=True)
 

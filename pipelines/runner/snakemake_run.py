@@ -50,8 +50,9 @@ from pipelines.runner.job_inputs import UNREAD_INPUTS, is_training
 from pipelines.runner.jobs import run_job, single_jobs
 from pipelines.runner.long_jobs import LongJobs
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
-from pipelines.runner.output_keeper import OutputKeeper, describe_forced_links, forces_shards
+from pipelines.runner.output_keeper import OutputKeeper, describe_forced_links
 from pipelines.runner.repeated_work import (
+    describe_lasting_forcing,
     describe_repeated_work,
     describe_unfrozen_work,
     is_still_forced,
@@ -125,6 +126,7 @@ class SnakemakeRun:
             # A job that holds a GPU must not train on its few cores instead.
             self._environment["PIPELINE_DEVICE"] = "cuda"
         logging.getLogger("pipelines").parent = logger
+        logging.raiseExceptions = False  # On a full disk, each line would print a traceback.
         exit_quickly()
         self._is_child = is_started_by_run(workflow)
         if self._is_child:
@@ -369,13 +371,7 @@ class SnakemakeRun:
         """Log every failed job with its reason."""
         failed = [job.jobid for job in single_jobs(self._workflow.scheduler.failed)]
         if failed and not self._is_child:
-            logger.error(self._log.failures.summary(failed, self._resume_caveat()))
-
-    def _resume_caveat(self) -> str:
-        """Return a clause against forcing shards again, which would restart their trainings."""
-        if forces_shards(self._workflow, self._reusing_rules):
-            return ", but without the option that forces jobs"
-        return ""
+            logger.error(self._log.failures.summary(failed))
 
     def _keep_legacy_settings(self, is_dry: bool) -> None:
         legacy.save_pins(self._configuration.pins, is_dry)
@@ -408,6 +404,7 @@ class SnakemakeRun:
             self._log.failures.last_reason,
         )
         self._log.show_with(terminal)
+        had_tokens = forcing.TOKENS.exists()
         try:
             with terminal:
                 self._execute_and_link(execute)
@@ -415,7 +412,9 @@ class SnakemakeRun:
             if terminal.is_stopping:
                 stopped = "; ".join(job.name for job in terminal.running_jobs())
                 terminal.say(f"Stopped: {stopped}" if stopped else "Stopped.")
-                terminal.say(f"Run the same command to resume{self._resume_caveat()}.")
+                terminal.say("Run the same command to resume.")
+                if advice := describe_lasting_forcing(had_tokens):
+                    terminal.say(advice)
                 self._leave()
             if not self._workflow.scheduler or not self._workflow.scheduler.failed:
                 raise

@@ -269,22 +269,41 @@ def test_forced_frames_renew_their_flow_although_they_are_temporary(finished):
     assert "Nothing to be done" in project.motion(*project.command).stdout
 
 
-def test_an_interrupted_forcing_of_shards_is_not_to_be_repeated_and_can_be_cancelled(finished):
+def test_an_interrupted_forcing_of_shards_is_cancelled_as_its_message_says(finished):
     project = finished(Table5)
     with project.adding("--forcerun", "extract_flow"):
         shown = interrupt(project, signal.SIGTERM, lambda: project.files(f"{TOKENS}/**/*.txt"))
-    assert "without the option" in shown
+    assert TOKENS.as_posix() in shown
 
-    shutil.rmtree(project.folder / REQUESTS)
-    shutil.rmtree(project.folder / TOKENS)
+    for folder in (REQUESTS, TOKENS):
+        if folder.as_posix() in shown:
+            shutil.rmtree(project.folder / folder)
     assert computed_rules(project) <= {"extract_flow"}
+
+
+def test_forcing_everything_is_forgotten_if_no_expensive_job_has_started(finished):
+    project = finished(Table5)
+    logs = "logs/*/probe_videos/*.log"
+    for log in project.files(logs):
+        log.unlink()
+    with project.adding("-F"):
+        interrupt(project, signal.SIGTERM, lambda: project.files(logs))
+
+    requested = {path.read_text().split("/")[1] for path in project.files(f"{REQUESTS}/*")}
+    assert requested <= {"frames"}  # Decoding may just have begun.
+
+
+def test_shards_that_are_forced_again_and_come_out_the_same_keep_their_networks(finished):
+    project = finished(Table5)
+    assert "train_teacher" in computed_rules(project, "--forcerun", "extract_flow")
+    assert computed_rules(project, "--forcerun", "extract_flow") == {"extract_flow"}
 
 
 @pytest.mark.parametrize("is_cancelled", [False, True])
 def test_a_job_stays_forced_until_it_has_finished(finished, is_cancelled):
     project = finished(Table5)
     (teacher,) = project.files(TEACHER)
-    with project.adding("--forcerun", "train_teacher", "finetune"):
+    with project.adding("--forcerun", "train_teacher", "self_train"):
         interrupt(project, signal.SIGKILL, lambda: not teacher.exists())
 
     if is_cancelled:
@@ -293,7 +312,8 @@ def test_a_job_stays_forced_until_it_has_finished(finished, is_cancelled):
         assert computed_rules(project) <= {"train_teacher"}
     else:
         assert REQUESTS.as_posix() in project.motion(*project.command, "-n").stdout
-        assert computed_rules(project) == {"train_teacher", "finetune"}
+        # No job of self_train had started.
+        assert computed_rules(project) == {"train_teacher"}
     assert "Nothing to be done" in project.motion(*project.command).stdout
 
 

@@ -5,7 +5,7 @@ import pytest
 
 from pipelines.io import hdf5
 from pipelines.io.content import content_digest, identity
-from pipelines.io.forcing import add_tokens, folder_tokens
+from pipelines.io.forcing import add_tokens, content_token, folder_tokens
 from pipelines.io.former_outputs import INPUTS, digest_path
 
 
@@ -48,3 +48,23 @@ def test_the_digest_of_release_012_is_unchanged():
     digest_path(shard).write_text("videos")
 
     assert content_digest([shard])[:16] == "9ec66966b79c7ba1"
+
+
+def test_a_token_follows_the_content_also_back_to_an_earlier_one():
+    name, tokens = "flow/shard-0000-of-0001.h5", []
+    add_tokens(write(name, "frames"), ["release013"])
+    for commit, value in (("a", 1.0), ("b", 1.0), ("b", 2.0), ("b", 1.0)):
+        shard = write(name, "frames", commit, value)
+        add_tokens(shard, [content_token(shard)])
+        tokens.append(folder_tokens([shard.parent]))
+
+    assert tokens[0] == tokens[1] == tokens[3] != tokens[2]
+    assert "release013" in tokens[3]
+
+
+def test_a_digest_does_not_depend_on_the_size_of_its_pieces(monkeypatch):
+    path = write("shard.h5", "")
+    whole = hdf5.arrays_digest(path)
+    monkeypatch.setattr(hdf5, "HASHED_BYTES", 16)
+
+    assert hdf5.arrays_digest(path) == whole

@@ -154,7 +154,8 @@ class FollowedTable:
                 write_bytes(path, content)
                 self.table = read_annotations(root, path)
             write_record(path, self.record, table.columns if table else ())
-        index = ClipIndex(self._known, _read_unlisted(root, self._known, self._index))
+        unlisted = _read_unlisted(root, self._known, self._index)
+        index = ClipIndex(self._known, unlisted, given_labels=self._index.given_labels)
         if self._is_writable and index != self._index:
             known_clips.write_index(root, path, index)
 

@@ -61,6 +61,7 @@ class ClipIndex(msgspec.Struct, omit_defaults=True):
     clips: KnownClips = {}
     unlisted: dict[str, Content] = {}  # videos without a row, beside clips that have one
     pending: Pending | None = None
+    given_labels: dict[str, str] = {}  # by a clip's digest; see `misfiled_clips`
 
 
 def index_path(root: Path, table: Path) -> Path:

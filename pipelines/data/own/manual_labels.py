@@ -19,6 +19,7 @@ from pipelines.annotations.annotation_table import (
 )
 from pipelines.data.own.csv_adapter import table_path
 from pipelines.data.own.follow_clips import follow_clips, register_cells, register_clip
+from pipelines.data.own.misfiled_clips import register_given_labels
 from pipelines.data.own.split_record import read_record, write_record
 from pipelines.data.own.table_backup import back_up
 from pipelines.io.atomic import check_unedited, update_file
@@ -58,6 +59,7 @@ def _add_labels(labels: Path, root: Path, path: Path, may_look_alike: bool) -> l
     rows = table.by_clip()
     classes = {row["label"] for row in rows.values()} - {""}
     typed, messages = _checked_labels(labels, root, classes, may_look_alike)
+    register_given_labels(root, path, typed)
     if all(clip in rows and rows[clip]["label"] == label for clip, label in typed.items()):
         again = f"{path} already has all these labels. Were newer ones saved to another file?"
         return [again, *messages]
@@ -80,6 +82,7 @@ def set_label(root: Path, path: Path, clip: str, label: str) -> None:
         table = read_annotations(root, path)
         row = _write_labels(root, table, {clip: label})[clip]
         register_cells(root, path, clip, {name: row[name] for name in ("label", *table.splits)})
+        register_given_labels(root, path, {clip: label})
 
     update_file(path, update)
 

@@ -33,6 +33,7 @@ from pipelines.data.own.copied_clips import (
 )
 from pipelines.data.own.csv_adapter import named_splits, table_path
 from pipelines.data.own.follow_clips import FollowedTable, follow_clips
+from pipelines.data.own.misfiled_clips import describe_misfiled
 from pipelines.data.own.recording_summary import remarks_on
 from pipelines.data.own.scene_groups import (
     forget_inferred,
@@ -126,7 +127,7 @@ def _save(
         _write_copy(copy, table.columns, rows)
     else:
         copy.unlink(missing_ok=True)
-    return [*draft.messages, *describe_ungrouped(path, rows)]
+    return [*draft.messages, *describe_misfiled(root, path, rows), *describe_ungrouped(path, rows)]
 
 
 def _write_copy(copy: Path, columns: Sequence[str], rows: Rows) -> None:

@@ -31,5 +31,8 @@ def back_up(table: Path) -> None:
         if not backup.exists() and not backup.is_symlink():
             write_bytes(backup, content)
         if backup.is_file() and backup.read_bytes() == content:
-            log.warning(f"Updating rows of {table}; the previous table is kept as {backup}")
+            log.warning(
+                f"Updating rows of {table}; the previous table is kept as {backup}. It has the "
+                "clips' former names, so don't restore it after you have renamed any"
+            )
             return

@@ -178,7 +178,7 @@ class _ListedClips:
                 clips[path] = KnownClip(content, cells=row)
             elif before := self._before.get(path):
                 clips[path] = KnownClip(before.content, cells=row, is_absent=not content)
-        return ClipIndex(clips, self._unlisted)
+        return ClipIndex(clips, self._unlisted, given_labels=self._index.given_labels)
 
 
 def _is_named_after(version: str, clip: str) -> bool:

@@ -160,3 +160,20 @@ def test_a_table_keeps_what_people_did_to_it(here):
     assert header == "Video;Label;Remark;group;split1;split2"
     assert row.startswith("wave\\1.mp4;Wave;'=1+1;;")
     assert ["Wave and wave" in note for note in update()] == [True]
+
+
+@pytest.mark.usefixtures("here")
+def test_each_run_names_a_misfiled_clip_unless_its_label_was_given_by_hand():
+    update()
+    table = Path("clips/annotations.csv")
+    manual_labels.set_label(Path("clips"), table, "wave/0.mp4", "point")
+    add_labels(labels("video,label\nclips/wave/1.mp4,point\n"), Path("clips"))
+    Path("clips/wave/2.mp4").rename("clips/point/7.mp4")
+    table.write_text(table.read_text().replace("wave/2.mp4", "point/7.mp4"))
+    Path("clips/wave/0.mp4").rename("clips/wave/9.mp4")
+    update()
+
+    messages = "\n".join(update())
+
+    assert known()["point/7.mp4"] == "wave"
+    assert [name in messages for name in ("7.mp4", "9.mp4", "1.mp4")] == [True, False, False]

@@ -152,8 +152,8 @@ def on_interrupted_bouts(trials: Sequence[ScoredRecording]) -> Iterator[str]:
     if examples:
         yield (
             f"A bout ends just before a cut, and another starts just after it: "
-            f"{listed(examples, 2)}. If they are one, extend both to the cut, or set "
-            f"{option('min_gap')}"
+            f"{listed(examples, 2)}. If they are one, set {option('min_gap')}, or extend both to "
+            "the cut; within one BORIS observation, code them as one event"
         )
 
 

@@ -92,6 +92,7 @@ def find_trials(
             assumptions.append(Assumption("video", text, video))
 
     trials, skipped = [], dict[str, str]()
+    positions = table.list_positions() if table else {}
     for videos in videos_of_trials:
         if videos.isdisjoint(usable):
             continue
@@ -99,6 +100,7 @@ def find_trials(
             if playlist.keys() & by_video.keys() <= videos & assigned:
                 videos.update(playlist.keys() - assigned)
         names = _order_parts(videos, playlists)
+        assumptions += _report_other_order(names, positions)
         lengths = [_measure(name, usable, stated_seconds) for name in names]
         parts = [*_place_parts(names, lengths)]
         observed = {name: usable[name] for name in names if name in usable}
@@ -188,6 +190,17 @@ def _order_parts(videos: Collection[str], playlists: Iterable[Playlist]) -> list
         return [int(word) if word.isdecimal() else word for word in words], name, number
 
     return sorted(videos, key=natural_order)
+
+
+def _report_other_order(parts: Sequence[str], positions: Mapping[str, int]) -> Iterator[Assumption]:
+    """Report a trial whose parts the table of variables lists in another order."""
+    in_table = [video for video in parts if video in positions]
+    if in_table != sorted(in_table, key=positions.__getitem__):
+        text = (
+            f"these parts are joined in this order, although {option('variables')} lists them in "
+            "another. If the table's order is right, rename the videos so that they sort by time"
+        )
+        yield Assumption("time", text, " + ".join(Path(video).name for video in parts))
 
 
 def _measure(video: str, usable: ByVideo, stated_seconds: Mapping[str, float]) -> float:

@@ -77,6 +77,10 @@ class VariableTable:
         """The recordings that have rows; the unmatched ones are named as in the table."""
         return [self._matches.get(name, name) for name in self._names]
 
+    def list_positions(self) -> dict[str, int]:
+        """Return each recording's first line in the table."""
+        return {video: rows[0].line for video, rows in self._rows.items() if rows}
+
     @property
     def unmatched(self) -> list[str]:
         return [name for name in self._names if name not in self._matches]
@@ -225,6 +229,7 @@ def collect_variables(
     spellings = {name.casefold(): name for name in levels}
     variables = defaultdict[str, dict[tuple[str, str], str]](dict)
     animals, unlisted = [], []
+    differing: dict[str, str] = {}  # an example for each variable
     for recording in recordings:
         video = recording.video
         for subject in recording.observed.subjects:
@@ -235,7 +240,10 @@ def collect_variables(
                     unlisted.append(name_animal(video, subject))
             annotated = _read_annotated(recording.observations, subject, spellings)
             for name, texts in (annotated | of_table).items():
-                variables[name][video, subject] = _SEPARATOR.join(sorted(texts))
+                variables[name][video, subject] = cell = _SEPARATOR.join(sorted(texts))
+                if len(texts) > 1 and len(recording.videos) > 1:
+                    differing.setdefault(name, f"{name} ({cell} in {video})")
+    _warn_of_differing([*differing.values()])
     if unlisted:
         log.warning(f"The table in {option('variables')} has no row for {listed(unlisted, 5)}")
     for name, values in variables.items():
@@ -269,6 +277,15 @@ def _look_up(
         for name, text in of_part.items():
             values[name].add(text)
     return dict(values)
+
+
+def _warn_of_differing(examples: Sequence[str]) -> None:
+    if examples:
+        log.warning(
+            f"Variables differ within a trial: {listed(examples, MAX_NAMED)}. If these are "
+            f"different trials, give each its own value in the column of {option('trial')}; "
+            "otherwise check their spelling"
+        )
 
 
 def _warn_of_spellings(name: str, values: Mapping[tuple[str, str], str]) -> None:

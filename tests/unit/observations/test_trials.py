@@ -129,6 +129,25 @@ def study():
     return {"events": events, "variables": variables, "trial": "run"}
 
 
+def test_variables_that_differ_within_a_trial_are_named(study, caplog):
+    time_budget(**study)
+    assert "high" not in caplog.text
+
+    study["variables"].loc[0, "dose"] = "high"
+    time_budget(**study)
+    assert "dose (high | low" in caplog.text
+
+
+def test_another_order_in_the_table_is_reported(study):
+    def places():
+        return [note["where"] for note in time_budget(**study).attrs["assumptions"]]
+
+    before = places()
+    study["variables"] = study["variables"].sort_values("video")
+
+    assert {*places()} - {*before} == {"a9.avi + a10.avi + a11.avi"}
+
+
 def test_an_unobserved_part_keeps_its_time(study):
     budget = time_budget(**study, out="out.csv", bin_seconds=5, recordings="a11", by="dose")
 

@@ -1,5 +1,6 @@
 """Remarks on what a row of a table really gets."""
 
+import itertools
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
@@ -50,6 +51,19 @@ def trainings(plan: Plan, variants: Sequence[str], runs: Iterable[RunConfig]) ->
             path = run_file(detector, run.method, run.split, run.seed, "detector_history.parquet")
             histories.setdefault(TRAINING_NAMES["finetune"], set()).add(path)
     return {name: sorted(paths) for name, paths in histories.items()}
+
+
+def num_clusters(plan: Plan, histories: Section) -> dict[str, int]:
+    """Return the configured K by file of pseudo-labels, for the result of `trainings`."""
+    by_file = {}
+    for history in itertools.chain(*histories.values()):
+        stage = plan.stages[ADDRESS.findall(history)[0]]
+        if stage.command == "self_train":
+            teacher, source = Path(history).parts[-3:-1]
+            clusters = plan.stages[stage.made_from["clusters"]]
+            path = f"{clusters.folder}/{teacher}/{source}/pseudolabels.parquet"
+            by_file[path] = clusters.settings["kmeans"]["num_clusters"]
+    return by_file
 
 
 def _stages_behind(plan: Plan, paths: Iterable[str]) -> list[Stage]:

@@ -205,10 +205,12 @@ def _run_fields(plan: Plan, resolved: _ResolvedRow, planned: Sequence[RunConfig]
     if _role(resolved.row) != "test":
         test_runs = [replace(run, predictions="") for run in planned]
         retrievals = [run.predictions for run in planned]
+    trainings = row_remarks.trainings(plan, resolved.variants, planned)
     return {
         "runs": test_runs,
         "histories": [_pretext_history(resolved.row, run) for run in planned],
-        "trainings": row_remarks.trainings(plan, resolved.variants, planned),
+        "trainings": trainings,
+        "num_clusters": row_remarks.num_clusters(plan, trainings),
         "retrievals": retrievals,
     }
 

@@ -1,11 +1,12 @@
-"""Remarks on how a row's runs went: failed trainings, split batches and scores at chance level."""
+"""Remarks on how a row's runs went: failed trainings, a lower K and scores at chance level."""
 
 import math
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
+from pipelines.io.parquet import read_stamp
 from pipelines.tables.table_config import RowConfig
 from pipelines.training.history_remarks import history_remarks
 from pipelines.training.history_store import read_history
@@ -17,7 +18,7 @@ MAX_KAPPA = 0.2
 
 def run_remarks(row: RowConfig) -> list[str]:
     """Return remarks such as "the teacher collapsed ... (1 of 3 runs)"."""
-    remarks = []
+    remarks = _lowered_clusters(row.num_clusters)
     for training, paths in row.trainings.items():
         # Histories are no inputs of a table, so a deleted one is not trained again.
         histories = [read_history(Path(path)) for path in paths if Path(path).is_file()]
@@ -38,6 +39,20 @@ def run_remarks(row: RowConfig) -> list[str]:
     if num_at_chance:
         remarks.append(f"{AT_CHANCE}{_share(num_at_chance, len(row.runs))}")
     return remarks
+
+
+def _lowered_clusters(num_clusters: Mapping[str, int]) -> list[str]:
+    """Return a remark for each K that MotionFit has used instead of the configured one."""
+    counts = Counter(
+        (int(read_stamp(Path(path))["num_clusters"]), configured)
+        for path, configured in num_clusters.items()
+        if Path(path).is_file()
+    )
+    return [
+        f"K = {used} instead of {configured}, for lack of clips{_share(count, counts.total())}"
+        for (used, configured), count in sorted(counts.items())
+        if used < configured
+    ]
 
 
 def _share(count: int, num_runs: int) -> str:

@@ -35,6 +35,7 @@ class RowConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     is_quoted: bool = False  # Whether the row shows the published value instead of a score.
     # History files of all trainings behind the runs, by what a remark calls them.
     trainings: dict[str, tuple[str, ...]] = {}
+    num_clusters: dict[str, int] = {}  # MotionFit's configured K, by file of pseudo-labels.
 
 
 class TableConfig(Arguments, kw_only=True):

@@ -1,9 +1,11 @@
 import math
 from pathlib import Path
 
+import numpy as np
 import pandas as pd
 import pytest
 
+from pipelines.clustering.assign_pseudolabels import LabelledUnits, write_pseudolabels
 from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.tables import build_table, run_remarks
 from pipelines.training.history_remarks import AT_CHANCE, COLLAPSED, SPLIT, history_remarks
@@ -61,3 +63,17 @@ def test_a_row_and_the_gains_over_it_name_its_failed_trainings(build, runs, tmp_
     for remark in (f"the teacher {COLLAPSED} (1 of 2 runs)", SPLIT, run_remarks.AT_CHANCE):
         assert [remark in reason for reason in table["reason"]] == [True, False, True]
         assert remark in caplog.text
+
+
+def test_a_row_names_the_number_of_clusters_that_was_used(build, runs, tmp_path):
+    path = tmp_path / "pseudolabels.parquet"
+    write_pseudolabels(
+        path, [LabelledUnits("v0", *np.zeros((len(LabelledUnits._fields) - 1, 1), int))], 77, {}
+    )
+    rows = [
+        row(f"k{k}", [runs.record(f"k{k}", [1, 0])], num_clusters={str(path): k}) for k in (77, 500)
+    ]
+
+    table, _ = build(build_table, **table_config("measures", []) | {"rows": rows})
+
+    assert ["K = 77" in reason for reason in table["reason"]] == [False, True]

@@ -159,13 +159,20 @@ def open_to_append(path: Path) -> IO[str]:
 
 @contextmanager
 def explained_full_disk() -> Iterator[None]:
+    """Turn a full disk or quota into a PipelineError, also if Snakemake has wrapped the error."""
     try:
         yield
-    except OSError as error:
-        if error_number(error) not in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
+    except PipelineError:
+        raise
+    except Exception as error:
+        cause = error if isinstance(error, OSError) else error.__context__
+        if not isinstance(cause, OSError):
             raise
-        path = Path(os.fsdecode(error.filename or "a file"))
-        _explain(error, path, path)
+        if (number := error_number(cause)) not in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
+            raise
+        path = os.fsdecode(cause.filename) if cause.filename else f"a file in {Path.cwd()}"
+        message = f"cannot write {path}: {_CAUSES[number]}. Finished results are kept"
+        raise PipelineError(message) from error
 
 
 def _explain(error: OSError, final: Path, partial: Path) -> None:

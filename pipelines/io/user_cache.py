@@ -2,6 +2,7 @@
 
 import os
 import uuid
+from contextlib import suppress
 from pathlib import Path
 
 import platformdirs
@@ -18,10 +19,12 @@ def is_writable(folder: Path) -> bool:
     probe = folder / f".{uuid.uuid4().hex}"
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        probe.touch()
-        probe.unlink()
+        probe.write_bytes(b"?")  # A full disk or quota still takes an empty file.
     except OSError:
         return False
+    finally:
+        with suppress(OSError):
+            probe.unlink()
     return True
 
 
@@ -37,6 +40,6 @@ def ensure_cache(program: str, working_folder: Path) -> None:
     os.environ["XDG_CACHE_HOME"] = str((working_folder / FALLBACK).absolute())
     if not is_writable(platformdirs.user_cache_path(program)):
         raise MachineError(
-            f"expected a writable cache folder, but cannot write to {usual}; make it writable, or "
-            "set XDG_CACHE_HOME to another folder"
+            f"expected a writable cache folder, but cannot write to {usual}; free space there or "
+            "make it writable, or set XDG_CACHE_HOME to another folder"
         )

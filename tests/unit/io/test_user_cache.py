@@ -1,5 +1,7 @@
+import errno
 import os
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -28,3 +30,20 @@ def test_without_any_writable_folder_the_error_names_the_variable(tmp_path, monk
 
     with pytest.raises(MachineError, match="XDG_CACHE_HOME"):
         ensure_cache("snakemake", tmp_path / "file")
+
+
+def test_a_cache_that_takes_only_empty_files_is_replaced(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "environ", {"HOME": str(tmp_path / "home")})
+    write_bytes = Path.write_bytes
+
+    def within_quota(path, content):
+        path.touch()
+        if path.is_relative_to(tmp_path / "home"):
+            raise OSError(errno.EDQUOT, "Disk quota exceeded")
+        return write_bytes(path, content)
+
+    monkeypatch.setattr(Path, "write_bytes", within_quota)
+    ensure_cache("snakemake", tmp_path)
+
+    assert os.environ["XDG_CACHE_HOME"] == str(tmp_path / FALLBACK)
+    assert not [*(tmp_path / "home/.cache/snakemake").iterdir()]

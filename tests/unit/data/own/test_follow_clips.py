@@ -16,7 +16,14 @@ from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import DatasetError
 from pipelines.labelling.labelled_clips import ClipFolder
 from pipelines.web_pages.findings import scope
-from tests.unit.data.own.test_random_splits import SPLITS, add, edit, rows, stanza
+from tests.unit.data.own.test_random_splits import (
+    SPLITS,
+    add,
+    assert_only_misfiled,
+    edit,
+    rows,
+    stanza,
+)
 from tests.unit.data.own.test_scene_groups import assert_follow, recordings
 
 ROOT, POOL = Path("clips"), Path("others")
@@ -368,7 +375,7 @@ def test_a_table_without_digests_stays_as_it_is_and_is_followed_from_then_on(edi
     index.unlink()
     before = [path.stat().st_mtime_ns for path in files]
 
-    assert update() == ""
+    assert_only_misfiled(update(), "hug/0.mp4")
     assert [path.stat().st_mtime_ns for path in files] == before
     swap("hug/0.mp4", "hug/1.mp4")
     update()

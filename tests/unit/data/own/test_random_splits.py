@@ -36,6 +36,11 @@ def update(root, **keys):
     return "\n".join(update_annotations("mine", stanza(root, **keys)))
 
 
+def assert_only_misfiled(messages, clip):
+    (message,) = messages.splitlines()
+    assert f"{clip} (label" in message
+
+
 def rows(root, table="annotations.csv"):
     with (root / table).open(encoding="utf-8-sig", newline="") as source:
         return {row["video"]: row for row in csv.DictReader(source)}
@@ -125,7 +130,7 @@ def test_later_runs_add_new_clips_and_leave_edits_alone(clips):
     assert new == {"kick/new.mp4", "jump/0.mp4", "jump/1.mp4"}
     assert all(roles(table[key]) == {"test": 1, "train": 4} for key in new)
     assert "jump 2" in said
-    assert update(clips) == ""
+    assert_only_misfiled(update(clips), "hug/0.mp4")
 
 
 def text(root):
@@ -158,7 +163,7 @@ def test_recordings_that_are_told_later_draw_the_splits_anew_and_keep_labels(cli
     assert (drawn["kick/3.mp4"]["label"], drawn["unlabelled/9.mp4"]["label"]) == ("hug", "push")
     tested = {(row["group"], tuple(row[name] for name in SPLITS)) for row in drawn.values()}
     assert len(tested) == 10
-    assert update(clips, recording=r"/\d") == ""
+    assert_only_misfiled(update(clips, recording=r"/\d"), "kick/3.mp4")
     line = next(line for line in text(clips) if line.startswith("kick/3.mp4"))
     edit(clips, line, line.replace("test", "train"))
     with pytest.raises(DatasetError, match="edited"):
@@ -196,7 +201,7 @@ def test_splits_are_drawn_anew_where_they_were_deleted(tmp_path):
 
     assert roles(rows(tmp_path)["kick/0.mp4"]) == {"test": 1, "train": 4}
     assert rows(tmp_path)["hug/0.mp4"]["label"] == "wave"
-    assert update(tmp_path) == ""
+    assert_only_misfiled(update(tmp_path), "hug/0.mp4")
 
 
 def test_clips_of_one_recording_stay_together_where_it_is_the_only_one(clips):

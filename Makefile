@@ -6,6 +6,8 @@ SHELL := bash
 .DEFAULT_GOAL := help
 
 PYTHON ?= python3
+# TORCH=cpu installs PyTorch without CUDA. It is not detected, since a cluster's login node has no GPU.
+TORCH ?=
 BIN := .venv/bin
 UV := $(BIN)/uv
 BIOME := npx --yes @biomejs/biome@2.6.12
@@ -19,13 +21,19 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 export OMP_NUM_THREADS := 1
 export MKL_NUM_THREADS := 1
 export OMP_WAIT_POLICY := passive
+# Otherwise each job would compile its modules again.
+unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help setup demo check test test-rest test-slow lint lint-types lint-rest docs bench pins
+.PHONY: help setup demo check test test-fast test-slow test-release lint lint-types lint-rest docs bench pins
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-11s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-14s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-setup: .venv/.complete ## create .venv with the pinned packages (download, then about two minutes)
+setup: .venv/.complete ## create .venv with the pinned packages; TORCH=cpu leaves out CUDA
+
+ifneq ($(filter-out cpu,$(TORCH)),)
+$(error TORCH: expected cpu or nothing, found $(TORCH). For another CUDA build, see docs/gpu.md)
+endif
 
 # A build that the user chose has a local version, such as 2.11.0+cu126 (docs/gpu.md). `uv pip sync`
 # would replace it, and delete libraries that the packages for CUDA 12 and 13 both own.
@@ -39,32 +47,42 @@ OTHER_TORCH := $(wildcard .venv/lib/*/site-packages/torch-*+*.dist-info)
 	@rm -f $@ && touch .venv/.installing
 	@[ -x $(BIN)/pip ] || $(BIN)/python -m ensurepip --upgrade --default-pip
 	$(BIN)/python -m pip install --quiet "$$(grep '^uv==' envs/requirements.txt)"
-	@echo 'Installing into .venv: 8 GB and several minutes, half of them without output'
+	@echo 'Installing into .venv: $(if $(TORCH),3,8) GB'
 	@if [ -d "$(OTHER_TORCH)" ]; then \
-		echo 'Keeping $(basename $(notdir $(OTHER_TORCH))). For the pinned PyTorch, delete .venv.' && \
+		echo 'Keeping $(basename $(notdir $(OTHER_TORCH))). For the pinned PyTorch, delete .venv.'; \
+	elif [ -n "$(TORCH)" ]; then \
+		grep -E '^(torch|torchvision)==' envs/requirements.txt | \
+		$(UV) pip install --python $(BIN)/python --torch-backend=cpu --no-deps -r -; \
+	fi
+	@if [ -n "$(OTHER_TORCH)$(TORCH)" ]; then \
 		grep -Ev '^((torch|torchvision|triton)==|nvidia-|cuda-)' envs/requirements.txt | \
-		$(UV) pip install --python $(BIN)/python --compile-bytecode --no-deps -r -; \
+		$(UV) pip install --python $(BIN)/python --no-deps -r -; \
 	else \
-		$(UV) pip sync --python $(BIN)/python --compile-bytecode envs/requirements.txt; \
+		$(UV) pip sync --python $(BIN)/python envs/requirements.txt; \
 	fi
 	$(UV) pip install --python $(BIN)/python --no-deps --no-build-isolation --editable .
+	$(BIN)/python envs/compile_imports.py
 	@mv .venv/.installing $@
 	@echo 'Installed. For the commands `motion` and `snakemake`: . .venv/bin/activate'
 
 demo: setup ## Table 5 and its report, from built-in synthetic clips
 	@$(BIN)/snakemake --cores all results/demo_table5.csv results/demo_table5.html \
-		--configfile docs/examples/demo_table5.yaml
+		--configfile docs/examples/demo_small.yaml
 
-# With a cold cache, mypy takes twice as long as the other linters, so the tests don't wait for it.
+# The linters run beside the tests, whose start and end leave a core idle.
 test: setup ## lint and the fast tests, before each commit
-	@$(MAKE) --no-print-directory -j 2 lint-types test-rest
+	@$(MAKE) --no-print-directory -j 3 test-fast lint-types lint-rest
 	@echo 'The deselected slow tests, such as those on Slurm and a simulated GPU, run with: make test-slow'
 
-test-rest: lint-rest
-	$(PYTEST) -m "not slow"
+test-fast:
+	$(PYTEST) -m "not slow and not release"
 
-test-slow: setup ## all other tests
-	$(PYTEST) -m slow
+test-slow: setup ## the slow tests, which CI runs too
+	$(PYTEST) -m "slow and not release"
+
+test-release: setup ## all other tests, before a release: the middle releases and Wine
+	$(PYTEST) -m release
+	.ci/release
 
 check: test
 

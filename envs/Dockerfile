@@ -10,7 +10,8 @@ RUN apt-get update \
     && apt-get install -y --no-install-recommends make \
     && rm -rf /var/lib/apt/lists/*
 COPY . /opt/motion
-RUN make -C /opt/motion setup
+# The calling user can't write to the image, so compile every module now.
+RUN UV_COMPILE_BYTECODE=1 make -C /opt/motion setup
 # The calling user may have no home directory or user name in the container.
 ENV PATH="/opt/motion/.venv/bin:$PATH" HOME=/tmp USER=motion
 WORKDIR /work

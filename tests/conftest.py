@@ -37,11 +37,6 @@ def is_portable_run(config: pytest.Config) -> bool:
     return config.option.markexpr.startswith("portable")
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    if is_portable_run(config):
-        config.option.doctestmodules = False
-
-
 def pytest_collection_finish() -> None:
     """Exempt modules and collected tests from garbage collection: they live until the end."""
     gc.freeze()

@@ -20,7 +20,7 @@ jobs:
       fail-fast: false
       matrix:
         include: # About twice the time on two slow cores, with the installation.
-          - {target: test, minutes: 30}
+          - {target: test, minutes: 20}
           - {target: test-slow, minutes: 100}
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ matrix.minutes }}

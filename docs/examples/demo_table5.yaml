@@ -1,4 +1,4 @@
-# What `make demo` runs: the rows of Table 5 that need no download, and the flow teacher, on the built-in clips.
+# The rows of Table 5 that need no download, and the flow teacher, on the built-in clips.
 targets:
   demo:
     preset: demo_quick

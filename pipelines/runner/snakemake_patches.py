@@ -1,4 +1,4 @@
-"""The five changes that this project makes to Snakemake's objects, each with its reason.
+"""The six changes that this project makes to Snakemake's objects, each with its reason.
 
 None of this is public API, so each function first checks that the installed version fits.
 `tests/architecture/test_rules.py` fails on a patch in any other file. docs/architecture.md lists

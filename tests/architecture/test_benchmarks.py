@@ -23,7 +23,7 @@ def test_ratio_is_the_median_of_neighbours_after_the_warm_up():
 @pytest.mark.parametrize("stage", STAGES)
 def test_every_stage_can_be_imported_and_compared(stage, monkeypatch):
     name, num_before = f"tests.benchmarks.bench_{stage}", len(BENCHMARKS)
-    # Whoever collects doctests has imported it before.
+    # Another test may have imported it before.
     monkeypatch.delitem(sys.modules, name, raising=False)
     module = importlib.import_module(name)
     if stage == "editor" and not shutil.which("chromium"):

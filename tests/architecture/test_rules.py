@@ -17,39 +17,23 @@ def test_every_rule_is_found():
     assert len(RULES) == len(re.findall(r"^    shell:", TEXT, re.MULTILINE)) > 0
 
 
-@pytest.mark.parametrize("name", RULES)
-def test_a_rule_runs_the_command_of_its_name(name):
-    (folder, command) = re.search(r"-m pipelines\.(\w+)\.(\S+)", RULES[name]).groups()
-
-    assert command in (name, "{params.command}")
+@pytest.mark.parametrize(("name", "text"), RULES.items(), ids=RULES)
+def test_a_rule_has_the_usual_form(name, text):
+    folder, module = re.search(r"-m pipelines\.(\w+)\.(\S+)", text).groups()
+    assert module in (name, "{params.command}")
     assert any((ROOT / "pipelines" / folder).glob(f"{SHARED_COMMANDS.get(name, name)}*.py"))
 
+    assert re.search(rf'log:\s+"logs/\w+/{name}/', text)
+    assert re.search(rf'benchmark:\s+"benchmarks/\w+/{name}/', text)
+    assert re.search(r"conda:\s+ENVIRONMENT", text)
 
-@pytest.mark.parametrize("name", RULES)
-def test_a_rule_has_a_log_a_benchmark_and_an_environment(name):
-    assert re.search(rf'log:\s+"logs/\w+/{name}/', RULES[name])
-    assert re.search(rf'benchmark:\s+"benchmarks/\w+/{name}/', RULES[name])
-    assert re.search(r"conda:\s+ENVIRONMENT", RULES[name])
-
-
-@pytest.mark.parametrize("name", RULES)
-def test_a_command_has_no_shell_syntax(name):
-    command = "".join(
-        re.findall(r'^ +"(.*)"$', RULES[name].partition("    shell:")[2], re.MULTILINE)
-    )
-
+    command = "".join(re.findall(r'^ +"(.*)"$', text.partition("    shell:")[2], re.MULTILINE))
     assert command.startswith("python ")
-    assert re.findall(r"[&|<>;$`*%]", command) == []
-
-
-@pytest.mark.parametrize("name", RULES)
-def test_only_trainings_run_in_several_processes(name):
-    assert ("{params.torchrun}" in RULES[name]) == ("--history {output" in RULES[name])
-
-
-@pytest.mark.parametrize("name", RULES)
-def test_a_rule_runs_again_when_the_version_of_its_command_rises(name):
-    assert re.search(rf'settings_of\(\w+\.{name}\)|results_version\("{name}"\)', RULES[name])
+    assert re.findall(r"[&|<>;$`*%]", command) == []  # It runs without a shell.
+    # Only trainings run in several processes.
+    assert ("{params.torchrun}" in text) == ("--history {output" in text)
+    # It runs again when the version of its command rises.
+    assert re.search(rf'settings_of\(\w+\.{name}\)|results_version\("{name}"\)', text)
 
 
 def test_no_private_member_is_used():
@@ -63,7 +47,6 @@ def test_no_private_member_is_used():
 
 # Variables and attributes that hold Snakemake's objects.
 SNAKEMAKE_OBJECTS = {"workflow", "rule", "dag", "scheduler", "persistence", "modifier"}
-LOGGER = "from snakemake.logging import logger"
 MUTATORS = {"setattr", "delattr", "patch", "addHandler", "removeHandler", "addFilter"}
 
 
@@ -104,10 +87,10 @@ def test_patches_are_recognised(source):
     assert patches_in(source)
 
 
-def test_snakemake_is_patched_in_one_file_and_at_most_five_times():
-    sources = {path.name: path.read_text("utf-8") for path in ROOT.glob("pipelines/runner/*.py")}
-    functions = ast.parse(sources["snakemake_patches.py"]).body
-    assert 0 < sum(bool(patches_in(f"{LOGGER}\n{ast.unparse(one)}")) for one in functions) <= 5
+def test_snakemake_is_patched_in_one_file_and_at_most_six_times():
+    # Each public function is a patch, also if it leaves the assignment to a helper.
+    source = (ROOT / "pipelines/runner/snakemake_patches.py").read_text("utf-8")
+    assert 0 < len(re.findall(r"^def [a-z]", source, re.MULTILINE)) <= 6
     offenders = [
         f"{path.name}: {patch}"
         for path in ROOT.glob("pipelines/**/*.py")

@@ -73,6 +73,4 @@ def prepare() -> None:
     gc.freeze()
 
 
-# pytest imports this module too, to look for doctests.
-if "pytest" not in sys.modules:
-    prepare()
+prepare()

@@ -58,6 +58,7 @@ def jobs(work: Workspace, targets: list[str]) -> list[str]:
     return sorted(lines)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PLANS)
 def test_every_job_keeps_its_address(workspace, make_video, name):
     work = workspace(

@@ -8,7 +8,7 @@ import pytest
 from tests.workflow.workspace import REPOSITORY
 
 
-def update(folder, torch_version):
+def update(folder, torch_version, *options):
     """Return the words that the installers got, as arguments or on stdin."""
     (folder / f".venv/lib/python3.11/site-packages/torch-{torch_version}.dist-info").mkdir(
         parents=True
@@ -21,7 +21,7 @@ def update(folder, torch_version):
         shutil.copy(REPOSITORY / name, folder)
     shutil.copytree(REPOSITORY / "envs", folder / "envs")
     (folder / ".venv/.installing").touch()  # An earlier update was interrupted.
-    command = ["make", "setup", "PYTHON=.venv/bin/python"]
+    command = ["make", "setup", "PYTHON=.venv/bin/python", *options]
     subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, check=True)
     return {word.partition("==")[0] for word in (folder / "calls").read_text().split()}
 
@@ -38,3 +38,10 @@ def test_a_build_for_an_older_gpu_is_kept(tmp_path):
 
     assert {"snakemake", "torchmetrics", "--no-deps"} <= words
     assert not words & {"--clear", "sync", "torch", "torchvision", "triton", "nvidia-nccl-cu13"}
+
+
+def test_the_cpu_build_comes_without_cuda(tmp_path):
+    words = update(tmp_path, "2.11.0", "TORCH=cpu")
+
+    assert {"--torch-backend=cpu", "torch", "torchvision", "snakemake"} <= words
+    assert not words & {"sync", "triton", "nvidia-nccl-cu13"}

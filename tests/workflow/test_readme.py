@@ -42,8 +42,9 @@ def test_snakemake_commands_can_be_given(workspace):
 
 
 @pytest.mark.slow
-def test_the_demo_measures_every_implemented_row(workspace):
-    example = yaml.safe_load((REPOSITORY / "docs/examples/demo_table5.yaml").read_text())
+@pytest.mark.parametrize("name", ["demo_small", "demo_table5"])
+def test_the_demo_measures_every_implemented_row(workspace, name):
+    example = yaml.safe_load((REPOSITORY / f"docs/examples/{name}.yaml").read_text())
 
     jobs = dict(workspace(**example).arguments_of_jobs("results/demo_table5.csv"))
 

@@ -19,7 +19,10 @@ from tests.workflow.workspace import REPOSITORY, Workspace
 
 pytestmark = pytest.mark.slow
 
-RELEASES = sorted(path.name.removesuffix(".tar.xz") for path in HERE.glob("*.tar.xz"))
+RELEASES = sorted(
+    (path.name.removesuffix(".tar.xz") for path in HERE.glob("*.tar.xz")),
+    key=lambda release: [*map(int, release.split("."))],
+)
 # Probabilities of events are stored with three decimals.
 TOLERANCE = 2e-3
 # An upgrade may rebuild reports. It must keep `compare_methods`, on which exported models depend.
@@ -42,7 +45,15 @@ def motion(*arguments):
     main(build_parser().parse_args(arguments))
 
 
-@pytest.fixture(params=RELEASES)
+def marked(releases):
+    """Leave all but the first and the last release to `make test-release`."""
+    return [
+        pytest.param(release, marks=[pytest.mark.release] if release in RELEASES[1:-1] else [])
+        for release in releases
+    ]
+
+
+@pytest.fixture(params=marked(RELEASES))
 def project(request, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("OPENBLAS_NUM_THREADS", "1")  # Otherwise `motion` sets it for good.
@@ -63,7 +74,7 @@ def test_an_upgrade_repeats_nothing_expensive_and_reads_the_stored_results(proje
     assert all(f"Written by {NAME}" in report.read_text() for report in reports)
 
 
-@pytest.mark.parametrize("project", [*filter(has_digests, RELEASES)], indirect=True)
+@pytest.mark.parametrize("project", marked(filter(has_digests, RELEASES)), indirect=True)
 def test_recorded_digests_still_match(project):
     # Only the digests can now tell that the videos are the same.
     shutil.rmtree(".snakemake/metadata")

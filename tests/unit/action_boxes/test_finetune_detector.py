@@ -52,6 +52,7 @@ def finetune(tiny_dataset, tmp_path):
     return run
 
 
+@pytest.mark.slow
 def test_the_detector_is_a_classifier_of_the_actions(finetune):
     stored = load_stored_model(finetune(), "rule")
 
@@ -60,6 +61,7 @@ def test_the_detector_is_a_classifier_of_the_actions(finetune):
     assert stored.state["fc.weight"].shape == (2, 64)
 
 
+@pytest.mark.slow
 def test_training_starts_from_the_pretrained_backbone(finetune, tmp_path):
     pretrained = build_classifier("r2plus1d-tiny", 3, 7, 0.0, seed=8)
     path = tmp_path / "init_from.pt"
@@ -71,6 +73,7 @@ def test_training_starts_from_the_pretrained_backbone(finetune, tmp_path):
     assert kept.equal(pretrained.state_dict()["backbone.stem.0.weight"])
 
 
+@pytest.mark.slow
 def test_a_finer_map_is_another_network(finetune):
     def loss(name, widen):
         return read_history(finetune(name, widen=widen).with_name("history.parquet"))["loss"][0]
@@ -78,6 +81,7 @@ def test_a_finer_map_is_another_network(finetune):
     assert loss("wide", widen=True) != loss("narrow", widen=False)
 
 
+@pytest.mark.slow
 def test_held_out_films_choose_the_checkpoint(finetune):
     history = read_history(finetune(fraction=0.5, checkpoint="best").with_name("history.parquet"))
 

@@ -143,6 +143,7 @@ def test_every_layout_gives_the_same_bouts(tmp_path_factory, layout, runs, separ
     assert read_bouts(path) == bouts(frames)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("layout", BY_FRAME)
 def test_a_budget_needs_only_the_frame_rate(tmp_path, layout):
     (tmp_path / "track_settings.csv").write_text(f"fps\n{FPS}\n")
@@ -176,6 +177,7 @@ def test_ethovision_trials_are_moved_to_their_video(tmp_path, trial, video, offs
     assert read_bouts(tmp_path / "day1.csv")[-1] == (15 + offset * FPS, 25 + offset * FPS, "groom")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fps", [15, 29.97, 40, 45, 50, 59.94, 60, 70, 80, 90, 100, 120, 240])
 def test_rounded_times_are_even_steps(tmp_path, fps):
     times = [n / fps for n in range(round(20 * fps)) if not 15 <= n / fps < 16]
@@ -216,6 +218,7 @@ def test_behaviours_may_contain_technical_words(tmp_path):
     assert [bout[2] for bout in read_bouts(save(tmp_path, [header, *rows]))] == behaviours
 
 
+@pytest.mark.slow
 @settings(max_examples=20)
 @given(st.lists(st.sampled_from(["groom", "not", ""]), max_size=30))
 def test_jabs_has_behaviour_its_absence_and_unlabelled_frames(tmp_path_factory, frames):

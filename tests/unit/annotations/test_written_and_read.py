@@ -219,6 +219,7 @@ def test_feral_may_have_unannotated_videos(tmp_path):
     assert all(one.counts_frames and one.is_complete for one in observations)
 
 
+@pytest.mark.slow
 def test_feral_has_a_class_for_each_frame(tmp_path):
     path = tmp_path / "labels.json"
 

@@ -100,6 +100,7 @@ def test_the_budget_follows_the_events(budget_after, caplog, detections, edit, e
     assert named in warnings(caplog) if named else not warnings(caplog)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("labels", "classes"), [("hop", {"hop", "rear"}), (["hop", "jump"], {"hop", "jump", "rear"})]
 )

@@ -24,6 +24,7 @@ def write_translation(path, size, rotation):
         file.mux(stream.encode())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("size", "rotation", "side", "shape", "motion"),
     [

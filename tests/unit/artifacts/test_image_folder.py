@@ -29,6 +29,7 @@ def out(tmp_path, extract, make_video):
     return tmp_path / "out"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("images", [{}, {"format": "png"}, {"size": 12}])
 def test_an_interrupted_update_ends_as_a_fresh_folder(tmp_path, out, extract, make_video, images):
     users = {"a/c/notes.txt": b"notes", "a/c/img_00002.jpg": b"edit", "a/b/img_00009.jpg": b"more"}
@@ -47,6 +48,7 @@ def test_an_interrupted_update_ends_as_a_fresh_folder(tmp_path, out, extract, ma
     assert not (out / "d").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["rgb_list.txt", "new/img_00001.jpg", "new"])
 def test_a_users_file_is_refused_before_any_work(out, name):
     (out / name).parent.mkdir(exist_ok=True)

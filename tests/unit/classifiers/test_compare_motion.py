@@ -1,4 +1,5 @@
 import numpy as np
+import pytest
 
 from pipelines.classifiers import compare_motion, motion_match
 from pipelines.classifiers.classify_videos import _read_matches
@@ -14,6 +15,7 @@ def write(path, volumes):
     write_features(path, rows, int(np.prod(SHAPE[1:])), {})
 
 
+@pytest.mark.slow
 def test_each_pair_is_compared_once_whatever_the_order(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     rng = np.random.default_rng(0)

@@ -40,6 +40,7 @@ def test_motion_or_appearance_alone_can_separate_the_classes(moves, looks):
     assert [np.linalg.norm(s.embedding) for s in scores] == pytest.approx([1] * len(scores))
 
 
+@pytest.mark.slow
 def test_classes_that_differ_in_how_the_picture_changes_are_told_apart():
     def flickering(per_class, seed):
         volumes, features, labels, groups = seen(per_class, False, False, seed)
@@ -61,6 +62,7 @@ def test_classes_that_differ_in_how_the_picture_changes_are_told_apart():
     assert np.mean(answers == expected) > 0.9
 
 
+@pytest.mark.slow
 def test_a_foreign_scene_is_unfamiliar_except_to_a_model_that_stores_no_scenes():
     volumes, features, labels, groups = seen(8, True, True, 0)
     videos = TrainingVideos(volumes, labels, groups, NUM_CLASSES, 0, looks=features)

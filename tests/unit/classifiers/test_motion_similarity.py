@@ -87,6 +87,7 @@ def test_a_moved_clip_is_as_similar_as_the_clip_itself(is_full_band):
     assert similarities(mirrored(moved), references, is_mirrored=True) == pytest.approx(both)
 
 
+@pytest.mark.slow
 def test_mirror_images_are_told_apart_where_they_are_classes():
     directions = [(RIGHT, UP), (LEFT, UP), (DOWN, DOWN)]
     volumes, labels = clips(directions, 6)
@@ -133,6 +134,7 @@ def test_classes_are_told_by_the_moving_part_where_the_whole_picture_says_nothin
     assert accuracies[1] < 0.8
 
 
+@pytest.mark.slow
 def test_of_many_clips_some_of_every_class_are_compared(monkeypatch):
     monkeypatch.setattr(motion_similarity, "MAX_VIDEOS", 9)
     directions = [(RIGHT, RIGHT), (DOWN, DOWN), (UP, UP)]
@@ -146,6 +148,7 @@ def test_of_many_clips_some_of_every_class_are_compared(monkeypatch):
     assert accuracy(classifier, *clips(directions, 5, seed=1)) == 1
 
 
+@pytest.mark.slow
 def test_fewer_clips_are_known_than_have_taught(monkeypatch):
     monkeypatch.setattr(motion_similarity, "MAX_REFERENCES", 12)
     volumes, labels = clips([(RIGHT, UP), (LEFT, UP), (DOWN, DOWN)], 10)
@@ -156,6 +159,7 @@ def test_fewer_clips_are_known_than_have_taught(monkeypatch):
     assert accuracy(classifier, *clips([(RIGHT, UP), (LEFT, UP), (DOWN, DOWN)], 5, seed=1)) == 1
 
 
+@pytest.mark.slow
 def test_known_matches_are_not_computed_again(monkeypatch):
     volumes, labels = clips([(RIGHT, UP), (DOWN, DOWN)], 4)
     pool, _ = clips([(RIGHT, UP), (DOWN, DOWN)], 2, seed=1)
@@ -192,6 +196,7 @@ def test_unlabelled_clips_help_and_unrelated_ones_do_no_harm():
     assert disturbed == pytest.approx(helped, abs=0.04)
 
 
+@pytest.mark.slow
 def test_unlabelled_clips_may_be_of_one_class_alone():
     volumes, labels = hidden_clips(6, seed=0)
     pool, classes = hidden_clips(12, seed=1)

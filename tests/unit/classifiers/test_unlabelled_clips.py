@@ -72,6 +72,7 @@ def pseudo_labelled(**changes):
     return {*pd.read_parquet("targets").query("not is_labelled")["video_id"]}
 
 
+@pytest.mark.slow
 def test_a_recording_is_known_by_group_pattern_folder_or_scene_whatever_else_is_in_the_pool():
     rest = read_manifest(Path("manifest")), "s", {"mine/0", "mine/1"}, FOLDERS
 
@@ -93,6 +94,7 @@ def test_the_teacher_is_the_selected_model_and_labels_more_clips_than_it_trained
     assert UnlabelledUse.of_stamp(read_stamp(Path("targets"))) == UnlabelledUse(7, 7, 4, 2, 3)
 
 
+@pytest.mark.slow
 def test_the_final_student_gets_all_clips_up_to_the_limit_of_each_dataset(monkeypatch):
     assert pseudo_labelled(labels=LabelsConfig(test_clips=True)) == {*POOL}
     monkeypatch.setattr(label_with_teacher, "MAX_STUDENT_CLIPS", 4)
@@ -106,6 +108,7 @@ def test_the_report_has_the_counts_and_names_what_it_cannot_exclude():
     assert all(fact in protocol_text([named, unnamed]) for fact in ("70 to 80 of the 90", "scene"))
 
 
+@pytest.mark.slow
 def test_a_score_of_an_earlier_release_is_reported_as_such():
     methods = [MethodConfig("motion_similarity", ("out",), ())]
     write_predictions(Path("out"), [PredictionRow("mine/0", "a", "a", [1.0])], {}, ["a"])

@@ -97,6 +97,7 @@ def test_labels_are_those_of_a_training_and_nothing_is_written(add, folder, tabl
     assert scored.to_numpy().tolist() == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("people", [["ann", "bob"], ["mouse9"], ["train/ann", "test/bob"]])
 def test_the_models_classes_tell_the_depth_of_the_class_folders(add, people):
     add(*(f"{person}/{label}/1" for person in people for label in ("Kick", "wave")))
@@ -107,6 +108,7 @@ def test_the_models_classes_tell_the_depth_of_the_class_folders(add, people):
     assert scored["group"].nunique() == len(people)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("recordings", [["1"], ["day1/1", "day2/1"]])
 def test_val_and_test_are_no_recordings(add, recordings):
     add(*(f"{part}/kick/{clip}" for part in ("val", "test") for clip in recordings))
@@ -116,6 +118,7 @@ def test_val_and_test_are_no_recordings(add, recordings):
     assert groups.tolist() == [clip.rpartition("/")[0] for clip in recordings] * 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("column", "groups"), [("note", "aab"), ("group", "pqq"), ("participant", "")]
 )
@@ -129,6 +132,7 @@ def test_subjects_are_groups_beside_a_split(add, column, groups):
     assert "".join(evaluate(build_model(), "clips").predictions["group"]) == groups
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["labels.csv", "labels, final.csv"])
 def test_the_advice_on_an_unread_table_works_and_names_no_predictions(add, caplog, name):
     add("kick/1")
@@ -144,6 +148,7 @@ def test_the_advice_on_an_unread_table_works_and_names_no_predictions(add, caplo
     assert evaluate(model, "clips").predictions["label"].tolist() == ["punch"]
 
 
+@pytest.mark.slow
 def test_training_clips_are_known_by_content_and_one_class_suffices(add):
     add("Kick/1", "Kick/2")
     Path("clips/Kick/3.avi").write_text("damaged")
@@ -159,6 +164,7 @@ def test_training_clips_are_known_by_content_and_one_class_suffices(add):
     assert [*result.skipped] == ["clips/Kick/3.avi"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("clip", "table", "problem"),
     [

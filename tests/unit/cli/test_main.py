@@ -26,6 +26,7 @@ def test_loading_a_model_needs_no_slow_imports():
     assert not {"torch", "pandas", "sklearn", "scipy.linalg", "scipy.special"} & {*modules}
 
 
+@pytest.mark.slow
 def test_folders_and_files_are_classified_and_bad_ones_named(motion, videos, tmp_path, caplog):
     (tmp_path / "notes.txt").write_text("no video")
 
@@ -39,6 +40,7 @@ def test_folders_and_files_are_classified_and_bad_ones_named(motion, videos, tmp
     assert len(pd.read_csv("found/all.csv")) == 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["train", "find", "predict", "embed"])
 def test_cores_and_provider_are_set_before_any_work(monkeypatch, folder, videos, command):
     monkeypatch.setattr(os, "environ", os.environ.copy())
@@ -65,6 +67,7 @@ def test_recordings_are_judged_part_by_part(motion, videos):
     assert pd.read_parquet("parts.parquet")["end"].tolist() == [0.5, 1.0, 1.5, 2.0]
 
 
+@pytest.mark.slow
 def test_similar_videos_are_found_and_shown(motion, videos, tmp_path):
     (tmp_path / "copy.avi").write_bytes((videos / "2.avi").read_bytes())
     motion("embed", videos, "-o", "all.parquet")

@@ -60,6 +60,7 @@ def test_any_folder_can_be_trained_on(folders, folder, name):
     assert settings.targets[name]["final_labels"] == "all"
 
 
+@pytest.mark.slow
 def test_a_second_call_resumes_the_project(folders):
     clips, recordings = folders("clips", "recordings")
     write_settings(clips, None, None)
@@ -91,6 +92,7 @@ def test_unlabelled_videos_are_refused_for_recordings_before_anything_is_written
     assert not Path("recordings.yaml").exists()
 
 
+@pytest.mark.slow
 def test_results_of_other_clips_are_not_overwritten(folders):
     one, other = folders("one/clips", "other/clips")
     write_settings(one, None, None)
@@ -103,6 +105,7 @@ def test_results_of_other_clips_are_not_overwritten(folders):
     assert write_settings(other, None, "Second try")[0] == "second_try"
 
 
+@pytest.mark.slow
 def test_a_run_without_results_does_not_reserve_its_name(folders):
     wrong, right = folders("one/clips", "other/clips")
     write_settings(wrong, None, None)
@@ -169,6 +172,7 @@ def test_a_package_that_is_too_old_is_named_with_its_version(monkeypatch):
         launch.check_packages()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", ["clips", "others"])
 def test_clips_of_a_model_are_labelled_together(folders, monkeypatch, folder):
     folders("clips", "others", "more")
@@ -186,6 +190,7 @@ def test_clips_of_a_model_are_labelled_together(folders, monkeypatch, folder):
     assert started == [(Path("clips"), Path("others"), None), (Path("more"), None, None)]
 
 
+@pytest.mark.slow
 def test_offline_training_turns_off_appearance_features_in_the_settings(folders, monkeypatch):
     def unreachable(encoder):
         raise OSError("no network")

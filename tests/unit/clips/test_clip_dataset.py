@@ -98,6 +98,7 @@ def test_short_video_loops(stores, config):
 SIZES = st.integers(1, 12)
 
 
+@pytest.mark.slow
 @given(SIZES, SIZES, st.integers(0, 2**40))
 def test_every_pass_holds_every_video_once(num_videos, batch_size, seed):
     num_steps = 3 * num_videos
@@ -112,6 +113,7 @@ def test_every_pass_holds_every_video_once(num_videos, batch_size, seed):
     assert len({key.seed for key in keys}) == len(keys)
 
 
+@pytest.mark.slow
 @given(SIZES, SIZES, st.integers(0, 9), st.integers(0, 20))
 def test_resumed_run_sees_the_batches_of_an_uninterrupted_one(num_videos, batch, seed, first):
     whole = list(step_batches(num_videos, batch, seed, 0, 20))
@@ -121,6 +123,7 @@ def test_resumed_run_sees_the_batches_of_an_uninterrupted_one(num_videos, batch,
     assert len(resumed) == 20 - first
 
 
+@pytest.mark.slow
 @given(SIZES, SIZES, st.integers(0, 9), st.integers(0, 12), st.integers(0, 12))
 def test_parts_of_several_processes_are_the_whole_batch(num_videos, batch, seed, first, second):
     cuts = [0, *sorted((min(first, batch), min(second, batch))), batch]

@@ -127,6 +127,7 @@ def some_clips():
     return torch.rand(3, 3, 4, 5, 5, generator=torch.Generator().manual_seed(0))
 
 
+@pytest.mark.slow
 def test_every_frame_of_a_clip_gets_the_same_colours():
     mean, std = MOMENTS
     clips, seeds = some_clips(), [[7, 0], [7, 1], [8, 0]]

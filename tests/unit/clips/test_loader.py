@@ -28,6 +28,7 @@ def assert_same(loaded, expected):
     torch.testing.assert_close(loaded, expected, rtol=0, atol=0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("num_workers", "part_bytes"), [(0, 1), (1, 1), (3, 400), (2, 10**6)])
 def test_batches_depend_neither_on_workers_nor_on_parts(monkeypatch, num_workers, part_bytes):
     monkeypatch.setattr("pipelines.settings.loading.PART_BYTES", part_bytes)
@@ -85,6 +86,7 @@ class Hindered:
         return item(index)
 
 
+@pytest.mark.slow
 def test_a_slow_disk_is_waited_for_up_to_the_timeout(monkeypatch):
     monkeypatch.setattr(loader, "POLL_SECONDS", 0.01)
     dataset = Hindered(lambda: time.sleep(0.3))

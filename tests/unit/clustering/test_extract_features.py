@@ -71,6 +71,7 @@ def extract(folder, shards, modality, step=None, batch_size=2, model_modality=No
     return {video.video_id: video for video in read_features(folder / "features.h5")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("modality", ["rgb", "flow"])
 def test_features_are_those_of_centre_cropped_dense_clips(tmp_path, shards, modality):
     found = extract(tmp_path, shards, modality)

@@ -164,6 +164,7 @@ def test_the_order_of_videos_does_not_matter():
     np.testing.assert_array_equal(draw(VIDEOS, 20), draw(shuffled, 20))
 
 
+@pytest.mark.slow
 def test_every_unit_is_equally_likely():
     total, limit, draws = sum(VIDEOS.values()), 60, 80
     counts = np.zeros(6000)

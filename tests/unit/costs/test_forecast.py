@@ -49,6 +49,7 @@ def training(make_plan, monkeypatch):
     return estimate
 
 
+@pytest.mark.slow
 def test_the_time_follows_steps_network_and_device(training):
     usual = training()
     longer = training("evaluation.methods.random.schedule.length=2000000")
@@ -151,6 +152,7 @@ def test_the_speed_of_this_processor_is_used(training, monkeypatch):
     assert training(LARGE).seconds == pytest.approx(3600 * megapixels / 100, rel=0.02)
 
 
+@pytest.mark.slow
 def test_frozen_stages_have_no_backward_pass(training):
     whole, frozen = (
         training([LARGE, f"evaluation.methods.random.trainable={stages}"]).seconds_by_rule
@@ -216,6 +218,7 @@ def test_more_workers_are_advised_only_with_the_cores_for_them(cores_per_gpu, is
     assert ("compute.num_workers=29" in line) == is_named
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change", ["validation.fraction=0.1", "neighbour_score={dataset: demo, split: split1}"]
 )
@@ -245,6 +248,7 @@ def on_videos(make_plan, monkeypatch):
     return estimate
 
 
+@pytest.mark.slow
 def test_hog_costs_the_area_of_frames_above_its_own_height(on_videos):
     tiny, small, large, scaled = (
         on_videos(detect_people, *size, changes=changes).total.cpu_hours
@@ -259,6 +263,7 @@ def test_hog_costs_the_area_of_frames_above_its_own_height(on_videos):
     assert [tiny, large / 4, scaled] == pytest.approx([small] * 3, rel=0.01)
 
 
+@pytest.mark.slow
 def test_only_stored_trajectories_need_disk_space(on_videos):
     small, large = (on_videos(track_trajectories, n * 256, n * 340).total for n in (1, 2))
 
@@ -267,6 +272,7 @@ def test_only_stored_trajectories_need_disk_space(on_videos):
     assert on_videos(encode_fisher, 256, 340, "demo.split1").total.disk_gb == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("height", "changes", "is_named"),
     [(720, "", True), (256, "", False), (720, "trajectories.max_height_px=240", False)],
@@ -277,6 +283,7 @@ def test_large_videos_get_advice_on_their_trajectories(on_videos, height, change
     assert ("trajectories.max_height_px" in str(estimate)) == is_named
 
 
+@pytest.mark.slow
 def test_a_large_dataset_of_mixed_resolutions_gets_a_larger_sample(
     make_plan, make_video, monkeypatch
 ):
@@ -292,6 +299,7 @@ def test_a_large_dataset_of_mixed_resolutions_gets_a_larger_sample(
     assert [len(sample_videos(plan, name)) for name in ("mixed", "equal")] == [4, 2]
 
 
+@pytest.mark.slow
 def test_kmeans_on_a_cluster_counts_all_its_cores(make_plan):
     plan, source = make_plan(), "demo.split1"
     job = job_at(plan, "cluster_vectors", cluster_vectors(plan, "paper", source), source=source)

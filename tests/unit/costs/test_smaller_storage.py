@@ -1,5 +1,6 @@
 from types import SimpleNamespace
 
+import pytest
 import yaml
 
 from pipelines.costs.forecast import forecast, sample_videos
@@ -23,6 +24,7 @@ def jobs_of(plan):
     return jobs
 
 
+@pytest.mark.slow
 def test_the_advice_is_the_least_change_that_fits(make_plan):
     plain = make_plan()
     for storage in {"motion": "jpeg"}, {"motion": "jpeg", "frames": "h264"}:

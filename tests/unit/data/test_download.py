@@ -259,6 +259,7 @@ def test_a_part_of_kinetics_lacks_no_video_and_can_grow(kinetics):
         assert part.videos[0].path.startswith("replacement/")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("interrupted", ["kinetics400", "kinetics400_val"])
 def test_no_part_of_an_unfinished_download_is_a_dataset(kinetics, interrupted):
     archive = "/kinetics/400/val/part_1.tar.gz"
@@ -457,6 +458,7 @@ def test_hmdb51_is_unpacked_from_archives_in_an_archive(server, monkeypatch, pro
     assert not list(Path().rglob("*.rar"))
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("openssl"), reason="openssl makes the certificate")
 def test_only_a_sha256_or_the_remedy_makes_up_for_an_untrusted_certificate(server, monkeypatch):
     options = "-x509 -newkey rsa:2048 -nodes -subj /CN=localhost -keyout key.pem -out cert.pem"

@@ -40,6 +40,7 @@ def test_same_bytes_from_one_process_or_two(tmp_path):
     assert alone == contents(generate(tmp_path / "b", threads=2))
 
 
+@pytest.mark.slow
 def test_finished_videos_are_kept_and_lost_ones_made_again(tmp_path):
     before = contents(generate(tmp_path))
     kept = tmp_path / "videos/unlabelled/u00001.avi"

@@ -35,6 +35,7 @@ def test_first_takes_the_beginning_of_each_class(changes, expected):
     assert subset("yxdcba", choice="first", **changes) == list(reversed(expected))
 
 
+@pytest.mark.slow
 @given(
     counts=st.lists(st.integers(3, 9), min_size=1, max_size=4),
     small=st.integers(1, 3),

@@ -1,5 +1,6 @@
 from collections import Counter
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -31,6 +32,7 @@ def test_source_split_prefers_the_named_then_the_same_then_the_only_one():
     assert source_split(["few1", "split1"], "split3", "") == ""
 
 
+@pytest.mark.slow
 @settings(max_examples=150)
 @given(datasets, st.floats(0, 0.99), st.integers(0, 3))
 def test_hold_out_divides_whole_groups_and_keeps_every_class(videos, fraction, seed):
@@ -45,6 +47,7 @@ def test_hold_out_divides_whole_groups_and_keeps_every_class(videos, fraction, s
     assert bool(validation) == (fraction > 0 and bool(hold_out(videos, 0.5, 0)[1]))
 
 
+@pytest.mark.slow
 @settings(max_examples=50)
 @given(datasets, st.randoms(use_true_random=False))
 def test_hold_out_ignores_the_order_of_the_videos(videos, random):
@@ -78,6 +81,7 @@ def test_hold_out_takes_whole_balanced_groups():
 EVERYONE = [video(number) for number in range(4000)]
 
 
+@pytest.mark.slow
 @given(st.integers(1, 100), st.integers(1, 100))
 def test_a_larger_share_holds_the_smaller_one_in_order(first, second):
     smaller, larger = (

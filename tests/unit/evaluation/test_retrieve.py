@@ -68,6 +68,7 @@ def cosine_distances(queries, gallery):
     return 1 - queries @ gallery.T
 
 
+@pytest.mark.slow
 def test_test_videos_look_for_training_videos_by_mean_features(tiny_dataset, model, retrieve):
     train, test = (features(tiny_dataset, model, ids).mean(axis=1) for ids in (TRAIN, TEST))
     distances = cosine_distances(test, train)

@@ -70,6 +70,7 @@ def test_videos_are_predicted_from_uniform_centre_crops(tiny_dataset, model, pre
     assert found["predicted"].tolist() == names
 
 
+@pytest.mark.slow
 def test_other_views_are_seen(predict, monkeypatch):
     shares = {
         str(test): np.stack(predict(**test)["probabilities"])

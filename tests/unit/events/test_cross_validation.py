@@ -145,6 +145,7 @@ def test_a_mark_with_times_gives_a_zero_beside_labels_of_audacity(tmp_path, monk
     assert time_budget(".")["total"].tolist() == [3, 0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["search", "predictions", "table"])
 @pytest.mark.parametrize("label", ["nothing", "Nothing"])
 def test_marks_without_times_replace_no_events(tmp_path, monkeypatch, source, label):

@@ -48,6 +48,7 @@ def detector():
     return learn([marked(seed) for seed in range(5)])
 
 
+@pytest.mark.slow
 def test_events_of_another_recording_are_found(detector):
     other = marked(7)
     found = detector.find(other.features)
@@ -57,6 +58,7 @@ def test_events_of_another_recording_are_found(detector):
         assert event.end == pytest.approx(true.end, abs=0.6)
 
 
+@pytest.mark.slow
 def test_rest_is_detected_in_motionless_video():
     def resting(seed, amount):
         """Only flicker of that amount from 5 to 25 s."""
@@ -84,6 +86,7 @@ def cross_validated(recordings):
     return learn_and_test(recordings, lambda training: {"": learn(training)})[""]
 
 
+@pytest.mark.slow
 def test_recordings_without_events_are_background_training_data():
     quiet = recording(8, [])
     detector, found = cross_validated([marked(0), quiet])
@@ -126,6 +129,7 @@ def counter():
     return learn([repeated(seed, 12 + 3 * seed) for seed in range(4)])
 
 
+@pytest.mark.slow
 def test_repetitions_are_counted(counter):
     other = repeated(5, 14)
     found = [event for event in counter.find(other.features) if event.label == "jump"]
@@ -139,6 +143,7 @@ def test_detected_point_events_can_be_stored(counter):
     assert msgspec.json.decode(msgspec.json.encode(moments), type=list[DetectedEvent]) == moments
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [20, 49, 150])
 @pytest.mark.parametrize(("name", "day"), [("detector", marked(7)), ("counter", repeated(5, 14))])
 def test_a_recording_in_blocks_has_the_same_events(request, name, day, size):
@@ -149,6 +154,7 @@ def test_a_recording_in_blocks_has_the_same_events(request, name, day, size):
     assert [event[:3] for event in found] == [event[:3] for event in detector.find(day.features)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("share", [0.25, 0.75])
 def test_confidence_is_calibrated_on_held_out_recordings(share):
     days, found = [marked(seed) for seed in range(40)], []

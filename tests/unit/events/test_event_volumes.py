@@ -51,6 +51,7 @@ def recordings(tmp_path_factory):
     return found
 
 
+@pytest.mark.slow
 def test_a_small_object_fills_the_motion_crop(recordings):
     (path, day), _ = recordings
     volumes = [event_volume(path, event.start, event.end) for event in day.events]

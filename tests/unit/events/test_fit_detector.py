@@ -58,6 +58,7 @@ def fixed_camera():
     return learn([at_feeder(seed) for seed in range(3)])
 
 
+@pytest.mark.slow
 def test_with_a_fixed_camera_position_is_used(fixed_camera):
     (found,) = fixed_camera.find(at_feeder(9).features)
     assert metrics.overlap(found.event, FEED) > 0.8

@@ -25,6 +25,7 @@ from tests.benchmarks.drawn_recordings import FPS, draw_dish
 SECONDS = 24
 
 
+@pytest.mark.slow
 def test_an_answer_about_an_animal_does_not_make_it_watched(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     root = Path("flies")

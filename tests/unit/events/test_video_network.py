@@ -196,12 +196,14 @@ def with_network(one, shown_events):
     return one._replace(features=next(with_probabilities([one.features], probabilities)))
 
 
+@pytest.mark.slow
 def test_a_network_that_adds_nothing_is_omitted():
     fitted = fit([with_network(marked(seed), []) for seed in range(4)], 0)
 
     assert fit_with_video_network.combined(fitted, NETWORKS).video_network is None
 
 
+@pytest.mark.slow
 def test_a_network_that_sees_more_gets_weight_and_is_stored():
     def invisible(seed):
         events = marked(seed).events

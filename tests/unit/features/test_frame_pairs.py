@@ -203,6 +203,7 @@ def test_a_model_warns_of_rates_that_it_cannot_handle(rates, trained, is_robust,
     assert bool(remarks) == warns
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("form", "warns"), [("25 fps", False), ("10 fps", False), ("5 fps", True), ("10 in 60", True)]
 )

@@ -12,6 +12,7 @@ from tests.encoders import write_encoder
 CPU = torch.device("cpu")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "shape"),
     [

@@ -51,6 +51,7 @@ def moving_square(step, num_frames=16, still=0, camera=0):
     return frames
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("step", "direction"), [((2, 0), 0), ((0, 2), 2), ((-2, 0), 4), ((0, -2), 6), ((2, 2), 1)]
 )
@@ -114,6 +115,7 @@ def test_histograms_are_non_negative():
         assert volumes._retimed(motion).min() >= 0
 
 
+@pytest.mark.slow
 def test_a_long_video_is_summed_up_in_fewer_steps(monkeypatch, motion_volume):
     frames = moving_square((1, 0), num_frames=50)
     exact = motion_volume(frames, FPS)

@@ -50,6 +50,7 @@ def summary(video, *args, **options):
     return np.concatenate([*read_step_features(video, StepSettings(), *args, **options)], axis=1)
 
 
+@pytest.mark.slow
 def test_each_cut_shows_the_motion_of_its_animal(video, tmp_path):
     cuts = read_crops(tracks(tmp_path), video, "each")
     hopper, walker = summary(video, cuts)["motion"][..., :8].sum(axis=1)
@@ -87,6 +88,7 @@ def test_a_model_of_tracked_animals_asks_for_tracks(video):
     assert "day_boxes.csv" in required_tracks([video], "each")[1][video]
 
 
+@pytest.mark.slow
 def test_looks_are_seen_once_a_second_and_threads_change_nothing(video, monkeypatch):
     # The video repeats itself every second.
     monkeypatch.setattr("pipelines.features.step_features.REUSE_INTERVALS", 1)

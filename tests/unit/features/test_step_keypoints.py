@@ -64,6 +64,7 @@ def test_the_keypoints_of_all_recordings_are_chosen(tmp_path, skeletons, expecte
     assert (b"keypoints" in stored) == bool(expected)
 
 
+@pytest.mark.slow
 def test_only_the_used_keypoints_of_a_large_skeleton_are_required(tmp_path):
     keypoints = settings_for(tmp_path, [f"joint {number}" for number in range(50)]).keypoints
     assert len({*keypoints.names}) == MAX_KEYPOINTS
@@ -74,6 +75,7 @@ def test_only_the_used_keypoints_of_a_large_skeleton_are_required(tmp_path):
         read_crops(*recording(tmp_path, "fewer", keypoints.names[:-1]), "each", None, keypoints)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("crop_mode", "subjects", "animals"),
     [("each", None, [0, 1]), ("each", ["b"], [1]), ("together", None, [None])],

@@ -56,6 +56,7 @@ def encoder_with(value):
     return ImageEncoder("lab/encoder", "", 1, {"weight": np.full(4, value, np.float16)})
 
 
+@pytest.mark.slow
 def test_stored_parts_equal_one_pass_and_serve_a_moved_recording(video):
     (expected,) = np.concatenate([*read_step_features(video, StepSettings())], axis=1)
     assert features(video).tobytes() == expected.tobytes()
@@ -66,6 +67,7 @@ def test_stored_parts_equal_one_pass_and_serve_a_moved_recording(video):
     assert parts() == before
 
 
+@pytest.mark.slow
 def test_only_missing_and_damaged_parts_are_extracted_again(video):
     expected = features(video)
     missing, damaged, intact = sorted(before := parts())
@@ -109,6 +111,7 @@ def test_processes_get_the_encoder(tmp_path, monkeypatch):
         assert stored.read("").tobytes() == features(videos[0], encoder, None).tobytes()
 
 
+@pytest.mark.slow
 def test_nothing_is_left_outside_a_project_or_in_a_read_only_one(video, monkeypatch):
     temporary = Path("temporary").absolute()
     temporary.mkdir()
@@ -122,6 +125,7 @@ def test_nothing_is_left_outside_a_project_or_in_a_read_only_one(video, monkeypa
     assert [*RESULTS.iterdir(), *temporary.iterdir()] == []
 
 
+@pytest.mark.slow
 def test_a_model_without_an_encoder_reuses_features_with_one(video):
     fetched = RESULTS / "looks/lab-encoder/encoder.safetensors"
     fetched.parent.mkdir(parents=True)

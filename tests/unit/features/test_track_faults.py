@@ -61,6 +61,7 @@ def remarks_on(points, folder, steps, training):
     return " ".join(review_tracks(path, path, steps, training, True).remarks).replace(str(path), "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
@@ -92,6 +93,7 @@ def test_a_stuck_keypoint_does_not_change_the_noise(tmp_path, model, noise_px):
     assert ("noisier" in remarks) == (noise_px == 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("noises_px", "num_frames", "expected"),
     [
@@ -157,6 +159,7 @@ def test_how_many_keypoints_make_a_pose(num_keypoints, stray):
     assert np.flatnonzero(has_only_stray_points(by_num_seen)).tolist() == stray
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_older_model", [False, True])
 # The keypoint of each frame; -1 is none.
 @pytest.mark.parametrize("parts", [[3], [0, 1, 2], [0, -1, -1, 2, -1, 3]])
@@ -179,6 +182,7 @@ def count_empty_frames(path, steps):
     return np.isnan(crop.poses.points).all(axis=(0, 2, 3)).sum()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("num_hidden", "max_points", "is_dropped"),
     [(49, 9999, False), (50, 9999, True), (60, 60, False), (150, 60, True)],
@@ -205,6 +209,7 @@ def test_a_rare_flicker_in_an_empty_cage_is_no_animal(tmp_path, model):
     assert count_empty_frames(tmp_path / "new.csv", model[0]) == 120
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("columns", "bout", "num_dropped"),
     [("start,end", "4,7", 0), ("start_frame,end_frame", "40,70", 0), ("start,end", "6.9,12", 80)],
@@ -235,6 +240,7 @@ def test_a_pose_that_is_constant_for_long_is_reported(tmp_path, model, seconds):
     assert "smoother" not in remarks
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seconds", [2, 20])
 def test_a_long_interpolated_gap_is_reported(tmp_path, model, seconds):
     points, end = 7 * poses(), 100 + seconds * FPS

@@ -57,6 +57,7 @@ def test_body_parts_are_no_landmarks(tmp_path, options):
     assert (steps.keypoints.names, steps.landmarks) == ((*BODY,), ())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("second", "reason"),
     [

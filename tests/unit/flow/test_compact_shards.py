@@ -79,6 +79,7 @@ def test_any_rows_come_back_nearly_as_written(tmp_path, kind, cache_mb):
             np.testing.assert_array_equal(store.read(video, wanted), whole[wanted])
 
 
+@pytest.mark.slow
 @every_kind
 def test_the_same_rows_give_the_same_file(tmp_path, kind):
     for name in "ab":
@@ -100,6 +101,7 @@ def test_h264_does_not_depend_on_uninitialised_memory():
     assert len(streams) == 1
 
 
+@pytest.mark.slow
 @every_kind
 @pytest.mark.parametrize("suffix", ["", "_offsets"])
 def test_a_flipped_bit_names_the_shard(tmp_path, kind, suffix):
@@ -114,6 +116,7 @@ def test_a_flipped_bit_names_the_shard(tmp_path, kind, suffix):
         reader([path]).read("short", np.arange(3))
 
 
+@pytest.mark.slow
 @every_kind
 def test_the_documented_code_reads_the_same(tmp_path, kind):
     page, documented = Path(__file__).parents[3] / "docs/artifacts.md", {}
@@ -179,6 +182,7 @@ def test_a_crop_of_h264_has_the_pixels_of_the_whole_frame(tmp_path):
         np.testing.assert_array_equal(frame[crop], whole[index][crop])
 
 
+@pytest.mark.slow
 @every_kind
 def test_rows_in_distant_chunks_are_read_apart(tmp_path, monkeypatch, kind):
     monkeypatch.setattr("pipelines.video.ragged_store.CHUNK_BYTES", 256)

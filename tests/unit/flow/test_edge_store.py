@@ -156,6 +156,7 @@ def plain_edges(flow: np.ndarray) -> np.ndarray:
     return np.sqrt(gradients[0] ** 2 + gradients[1] ** 2).clip(0, 10)
 
 
+@pytest.mark.slow
 @given(FLOWS)
 def test_edges_are_scipys(flow):
     np.testing.assert_allclose(sobel_edges(flow), plain_edges(flow), atol=1e-4)

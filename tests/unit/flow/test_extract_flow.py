@@ -204,6 +204,7 @@ def test_last_frame_takes_the_last_field(paths):
 FLOWS = hnp.arrays(np.float32, 20, elements=st.floats(-300, 300, width=32))
 
 
+@pytest.mark.slow
 @given(FLOWS, st.sampled_from([1.0, 8.0, 20.0, 127.0, 511.0]))
 def test_error_is_half_a_unit_inside_the_bound_and_the_bound_outside(flow, bound):
     found = dequantise(quantise(flow, bound))

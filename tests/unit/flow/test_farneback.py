@@ -13,6 +13,7 @@ from pipelines.flow.farneback import (
 from tests.unit.trajectories.conftest import texture
 
 
+@pytest.mark.slow
 def test_one_level_equals_opencv():
     first, second = texture(70, 90), np.roll(texture(70, 90), (1, 2), axis=(0, 1))
     expected = cv2.calcOpticalFlowFarneback(
@@ -79,6 +80,7 @@ def test_levels_end_where_a_patch_no_longer_fits(size, count):
     assert all(min(level.height, level.width) >= 32 for level in levels)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(60, 80), (61, 83)])
 def test_a_field_is_enlarged_as_by_opencv(size):
     height, width = size

@@ -167,6 +167,7 @@ def saved(tmp_path, small):
     return path
 
 
+@pytest.mark.slow
 def test_weights_are_loaded_and_recorded(small, saved):
     record = json.loads(load_weights(small, "small", str(saved)))
 

@@ -242,6 +242,7 @@ def test_segments_use_the_motion_crop_if_training_did(
     )
 
 
+@pytest.mark.slow
 def test_overlapping_windows_encode_a_frame_once(make_video, tmp_path, monkeypatch):
     weights = load_file(write_encoder(tmp_path / "encoder", "dinov2") / "model.safetensors")
     arrays = {f"0.{ENCODER}{name}": array for name, array in weights.items()}

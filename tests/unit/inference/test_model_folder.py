@@ -14,6 +14,7 @@ def folder(tmp_path):
     return tmp_path / "mine_model"
 
 
+@pytest.mark.slow
 def test_a_folder_gives_the_model_back(folder, videos):
     model = load_model(folder, "cpu")
 

@@ -40,6 +40,7 @@ def gpu_of(job):
     return job.stdout.readline().strip()
 
 
+@pytest.mark.slow
 def test_each_job_has_a_gpu_and_gets_that_of_a_killed_one(start):
     first, second = start(), start()
     taken = {gpu_of(first), gpu_of(second)}
@@ -52,6 +53,7 @@ def test_each_job_has_a_gpu_and_gets_that_of_a_killed_one(start):
     assert gpu_of(third) in taken
 
 
+@pytest.mark.slow
 def test_jobs_share_gpus_on_request_and_use_all_of_them_first(start):
     found = [gpu_of(start(jobs_per_gpu=2)) for _ in range(4)]
 

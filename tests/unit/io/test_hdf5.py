@@ -24,6 +24,7 @@ def read(path, name):
         return source[name][:]
 
 
+@pytest.mark.slow
 def test_equal_content_gives_equal_bytes_at_any_time(tmp_path):
     found = []
     for _ in range(2):

@@ -122,6 +122,7 @@ def test_a_users_code_gets_a_new_process(code):
         assert is_forked() == (not code)
 
 
+@pytest.mark.slow
 def test_only_single_processes_on_the_cpu_are_forked(monkeypatch):
     with serving({}):
         monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "")
@@ -142,6 +143,7 @@ def test_the_benchmark_has_the_cpu_time_and_memory_of_the_fork():
     assert record.max_uss > 128
 
 
+@pytest.mark.slow
 def test_jobs_after_an_edit_run_the_edited_code():
     with serving({}):
         assert run("print(imported.version)") == (0, "1")
@@ -157,6 +159,7 @@ def test_an_edit_during_the_import_reaches_the_job():
         assert run("print(imported.version)") == (0, "22")
 
 
+@pytest.mark.slow
 def test_jobs_get_the_warnings_of_imports_and_their_own_random_numbers():
     Path("pipelines/imported.py").write_text(
         "import sys; from numpy.random import random; print('a warning', file=sys.stderr)"

@@ -134,6 +134,7 @@ def test_a_path_that_is_too_long_is_refused(tmp_path, short_paths):
     assert [*tmp_path.iterdir()] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("earlier", "name"), [(False, "my_con"), (True, "con")])
 def test_results_are_not_named_like_a_device(tmp_path, monkeypatch, earlier, name):
     monkeypatch.chdir(tmp_path)

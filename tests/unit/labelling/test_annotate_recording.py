@@ -337,6 +337,7 @@ def test_a_restart_during_playback_keeps_the_place_and_the_watched_time(editor):
     assert saved(night) == [(0, pytest.approx(page.time, abs=0.3), "nothing", "")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", [".", "cam1"])
 def test_a_named_table_is_in_the_working_folder_unless_the_recordings_have_it(folder, monkeypatch):
     def serve(playlist, title, opening, closing, is_blind):

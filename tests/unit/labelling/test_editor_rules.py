@@ -17,6 +17,7 @@ def node():
     return program
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["editor_rules", pytest.param("random_sessions", marks=pytest.mark.slow)]
 )

@@ -57,6 +57,7 @@ def test_a_class_that_is_renamed_only_in_unmarked_events_is_named(label, is_warn
     assert ("reviewed_classes" in str(time_budget(TABLE).attrs["assumptions"])) == is_warned
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("routes", "birds"), [([], {"cock"}), (["POST absent"], {"cock", "hen"})])
 def test_a_late_class_needs_a_yes_for_an_animal_without_events(routes, birds):
     write_clip(Path("new/b.avi"), "right", 5)

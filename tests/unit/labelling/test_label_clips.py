@@ -149,6 +149,7 @@ def test_a_training_does_not_ask_again_about_a_class_that_was_confirmed(folder):
     assert "did you mean 'wave'" not in remarks
 
 
+@pytest.mark.slow
 def test_a_training_goes_on_with_typed_labels(folder):
     for number in range(6):
         # Identical clips would share a fold.
@@ -206,6 +207,7 @@ def test_labels_hide_no_events_that_another_program_has_written(tmp_path):
         open_annotations(tmp_path / "day1.avi", CsvOptions(root=str(tmp_path)))
 
 
+@pytest.mark.slow
 def test_only_this_computer_with_the_word_is_answered(folder, served):
     address = served(answers(folder))
     with urlopen(address + "state") as answer:

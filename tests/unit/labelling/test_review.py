@@ -186,6 +186,7 @@ def test_tracked_animals_without_video_are_drawn_reviewed_and_trained_on(editor)
     assert training["pair"].observed_spans("hen", SECONDS) == [(0, 8)]
 
 
+@pytest.mark.slow
 def test_a_budget_says_how_much_was_reviewed():
     mark(0, 12)
 
@@ -214,6 +215,7 @@ def test_only_reviewed_intervals_are_added_to_training(tmp_path, monkeypatch):
     assert {*time_budget("train")["observed"]} == {5, 8}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["csv", "boris", "eaf", "json"])
 def test_unreviewed_detections_in_the_training_folder_are_no_labels(ending):
     events = (1, 2, "rear", 0.9), (2, 3.1, "groom", 0.9), (5, 5, "call", 0.9)

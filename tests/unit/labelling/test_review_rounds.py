@@ -70,6 +70,7 @@ def as_release_09():
         path.write_text(json.dumps(sidecar))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", ["ben.csv", "ben/ben.csv"])
 def test_a_second_person_has_their_own_review(table):
     correct()
@@ -86,6 +87,7 @@ def test_a_second_person_has_their_own_review(table):
     assert [row[:2] for row in saved(table)] == [(0, 9), (1, 4), (10, 12.5), (17, 18)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", ["events.csv", "train/annotations.csv", "train", "ben.xlsx"])
 def test_no_other_file_becomes_a_review(table):
     with pytest.raises(PipelineError):
@@ -105,6 +107,7 @@ def test_reviews_of_other_people_are_not_continued():
     assert saved("copy_reviewed.csv") == saved(EVENTS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_legacy", [False, True])
 @pytest.mark.parametrize("name", ["round2", "week2/round2"])
 def test_a_later_round_keeps_corrections_and_replaces_them_in_training(name, is_legacy):
@@ -172,6 +175,7 @@ def test_spreadsheet_edits_of_the_search_reach_the_review():
     assert not time_budget(REVIEW).attrs["assumptions"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_legacy", [False, True])
 def test_a_recording_that_has_grown_gets_its_new_detections(is_legacy):
     correct()
@@ -203,6 +207,7 @@ def test_corrections_of_a_replaced_recording_are_neither_deleted_nor_carried_ove
     assert saved() == saved(EVENTS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_legacy", [False, True])
 def test_the_methods_count_what_the_reviewer_did(is_legacy, caplog):
     correct()
@@ -229,6 +234,7 @@ def test_a_search_in_a_subfolder_needs_no_assumption():
     assert not time_budget("week2/events_reviewed.csv").attrs["assumptions"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["ketamine.csv", "ketamine"])
 def test_blinding_hides_names_and_order(path, caplog):
     caplog.set_level("INFO", "pipelines")  # restores the level afterwards
@@ -293,6 +299,7 @@ def rename(path, old, new):
     path.write_text(path.read_text().replace(old, new))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["groom", "hen"])
 def test_a_name_that_was_replaced_in_the_search_gets_no_zeros_in_its_review(name):
     write_search(EVENTS, searched(VIDEO, (1, 4, "groom", 0.9, "hen"), subjects=("cock", "hen")))
@@ -330,6 +337,7 @@ def test_a_review_of_release_09_counts_an_added_class_outside_its_marks():
     assert time_budget(REVIEW).set_index("label").loc["jump", "total"] == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["rear", "hen"])
 def test_renaming_in_both_tables_keeps_the_decisions(name):
     events = [(*event, "hen") for event in DETECTED]
@@ -373,6 +381,7 @@ def test_a_renamed_animal_keeps_its_treatment_where_its_detections_were_deleted(
     assert rows.to_numpy().tolist() == [["Berta", 0, 8, "drug"]] * 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("classes", [("groom", "rear"), ("groom", "rear", "sniff")])
 def test_a_mark_of_release_09_gives_no_silent_zeros_for_a_later_class(classes):
     edit(EVENTS, added=[(0, 8, "nothing", "reviewed")])
@@ -401,6 +410,7 @@ def test_a_mark_of_release_09_follows_a_renamed_class_into_a_later_round():
     assert budget["reviewed"].to_dict() == {"groom": 5, "stand": 5}
 
 
+@pytest.mark.slow
 def test_a_renamed_class_that_nobody_has_checked_stays_unreviewed():
     correct()
     classes = "groom", "rear", "sniff"
@@ -425,6 +435,7 @@ def test_a_later_round_refuses_a_class_that_was_renamed_in_the_earlier_search_al
         open_review(search_again())
 
 
+@pytest.mark.slow
 def test_a_class_that_the_next_model_lacks_is_observed_only_where_it_was_reviewed():
     edit(EVENTS, added=[(0, 8, "nothing", "reviewed")])
     recordings = (searched(video, (6, 7, "rear", 0.8)) for video in (VIDEO, "new/b.avi"))
@@ -439,6 +450,7 @@ def count_events(path):
     return [*time_budget(path)[["label", "events"]].itertuples(index=False, name=None)]
 
 
+@pytest.mark.slow
 def test_models_of_different_behaviours_stay_apart(caplog):
     attacks = searched(VIDEO, (1, 4, "attack", 0.9), (6, 7, "attack", 0.9))
     write_search("social.csv", attacks, classes=["attack"], model="social")
@@ -454,6 +466,7 @@ def test_models_of_different_behaviours_stay_apart(caplog):
     assert trained_on()[1] == sorted([*CORRECTED[1:], (1, 4, "attack")])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", ["", "--table events_reviewed.csv"])
 def test_corrections_follow_a_moved_and_renamed_recording(table):
     correct()
@@ -486,6 +499,7 @@ def test_a_moved_recording_of_release_09_is_named_and_can_be_continued(caplog, t
     assert saved() == CORRECTED
 
 
+@pytest.mark.slow
 def test_of_two_independent_reviews_none_is_guessed_to_be_the_earlier_round(caplog):
     open_review(search_again())
     correct()
@@ -497,6 +511,7 @@ def test_of_two_independent_reviews_none_is_guessed_to_be_the_earlier_round(capl
     assert all(text in caplog.text for text in (str(REVIEW), "round2_reviewed.csv", "--table"))
 
 
+@pytest.mark.slow
 def test_a_later_round_counts_whatever_the_earlier_ones_name_and_age():
     correct()
     edit(search_again(), [(4, 5, "rear")])
@@ -508,6 +523,7 @@ def test_a_later_round_counts_whatever_the_earlier_ones_name_and_age():
     assert saved("round3_reviewed.csv") == saved("round2_reviewed.csv")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["b.avi", "hen", "rear"])
 def test_what_is_deleted_from_a_review_is_named(name):
     events = (1, 4, "groom", 0.9, "cock"), (6, 7, "rear", 0.9, "hen")
@@ -518,6 +534,7 @@ def test_what_is_deleted_from_a_review_is_named(name):
     assert name in str(time_budget(REVIEW).attrs["assumptions"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", [EVENTS, REVIEW])
 def test_a_deleted_recording_is_named_until_it_is_excluded(table, caplog):
     open_review(write_search(EVENTS, *(searched(f"new/{v}.avi", *DETECTED) for v in "ab")))

@@ -79,6 +79,7 @@ def test_without_a_compiler_it_is_refused(is_compilation_enabled, monkeypatch):
         compile_backbones(small_task())
 
 
+@pytest.mark.slow
 def test_other_shapes_run_as_written(is_compilation_enabled, monkeypatch):
     task, graphs = small_task(), []
     torch.compiler.reset()  # Earlier tests may have used up the limit of recompilations.

@@ -80,6 +80,7 @@ def test_8_bit_features_are_the_same_without_vnni_and_avx_512(tmp_path, weights)
     np.testing.assert_array_equal(np.load(tmp_path / "out.npy"), expected)
 
 
+@pytest.mark.slow
 @pytest.mark.portable
 def test_the_graph_is_built_once_unless_the_cache_fails(tmp_path, monkeypatch, weights):
     built, build, cache = [], dinov2.build_graph, tmp_path / "cache"

@@ -201,6 +201,7 @@ def test_boxes_agree_with_a_literal_loop():
     torch.testing.assert_close(found, torch.tensor(expected), rtol=1e-4, atol=1e-5)
 
 
+@pytest.mark.slow
 def test_a_dilated_kernel_sees_what_the_strided_one_saw():
     # At every second place a dilated kernel after a convolution of stride 1 has the strided
     # network's neighbours, two cells apart: one convolution, then one of the stage.

@@ -94,6 +94,7 @@ def test_all_requests_name_the_revision_and_none_is_repeated(requests, model, re
     assert not requests
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(20)
 def test_a_stalled_download_times_out(requests, pauses, monkeypatch):
     monkeypatch.setattr(constants, "HF_HUB_DOWNLOAD_TIMEOUT", 0.1)

@@ -22,6 +22,7 @@ def built(seed=0, text=NET):
         return build_classifier(NAME, 3, 2, 0.0, seed)
 
 
+@pytest.mark.slow
 def test_the_builders_weights_are_kept_and_follow_the_seed():
     first, again, other = (built(seed).backbone.network for seed in (0, 0, 1))
 
@@ -86,6 +87,7 @@ def test_a_map_from_which_the_features_do_not_follow_is_refused(output):
         backbone.forward_map(torch.randn(CLIPS))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("activated", "pooling"),
     [("patches", "mean"), ("patches", "amax"), ("patches.relu_()", "mean")],

@@ -18,6 +18,7 @@ def encoder(request, tmp_path_factory):
     return str(write_encoder(tmp_path_factory.mktemp("encoder") / request.param, request.param))
 
 
+@pytest.mark.slow
 @torch.inference_mode()
 def test_an_encoder_is_a_backbone(encoder):
     model = build_classifier(f"encoder:{encoder}", 3, 5, 0.0, seed=0).eval()

@@ -207,6 +207,7 @@ def meta_state(build):
         return build().state_dict()
 
 
+@pytest.mark.slow
 @torch.inference_mode()
 def test_vcop_weights_give_vcop_s_features():
     theirs = lived_in(Vcop())
@@ -221,6 +222,7 @@ def test_vcop_weights_give_vcop_s_features():
     torch.testing.assert_close(backbone(clips), theirs(clips))
 
 
+@pytest.mark.slow
 @torch.inference_mode()
 def test_mosi_weights_give_mosi_s_features():
     theirs = lived_in(Mosi())
@@ -288,6 +290,7 @@ def test_published_keys_land_where_they_should(layout):
     assert {key: key_map.target(key_map.bare(key)) for key in KEYS[layout]} == KEYS[layout]
 
 
+@pytest.mark.slow
 @torch.inference_mode()
 def test_a_kernel_that_is_shorter_in_time_sees_the_same():
     backbone = build_backbone("slow-r50", 3)
@@ -307,6 +310,7 @@ def test_a_kernel_that_is_shorter_in_time_sees_the_same():
     torch.testing.assert_close(backbone.stem[0](clips), expected, rtol=1e-4, atol=1e-4)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("prefix", "numbers"),
     [
@@ -358,6 +362,7 @@ def test_torchvision_s_tensors_fill_every_backbone_of_theirs(name, build):
     assert {key.split(".")[0] for key in skipped} <= {"fc", "classifier", "head"}
 
 
+@pytest.mark.slow
 @torch.inference_mode()
 def test_inflated_image_weights_see_images_in_a_clip_without_motion():
     image_network = lived_in(resnet18())
@@ -400,6 +405,7 @@ def test_counters_may_be_missing():
     load_tiny(state)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "message"),
     [

@@ -84,6 +84,7 @@ def test_long_names_keep_their_size(options):
     assert sizes == {FONT_PX}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("groups", "percents", "size"),
     [("abcd", [10, 20, 40, 70], "n = 4"), ("aabb", [15, 55], "n = 4 (2)")],
@@ -108,6 +109,7 @@ def test_levels_follow_the_table_and_unequal_recordings_give_rates(panels, secon
     assert [strip.mean for strip in panels[1].strips.values()] == pytest.approx(bouts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("working_folder", [".", "analysis"])
 def test_reports_and_figures_have_no_absolute_path(tmp_path, monkeypatch, working_folder):
     events = study([2, 2], video=[tmp_path / "m0.mp4", tmp_path / "m1.mp4"], dose=["low", "high"])
@@ -122,6 +124,7 @@ def test_reports_and_figures_have_no_absolute_path(tmp_path, monkeypatch, workin
         assert tmp_path.name not in text
 
 
+@pytest.mark.slow
 def test_many_verdicts_are_summarised_but_all_are_in_the_report(caplog):
     rows = tuple(Validity(f"c{n}", "events", "biased", -20.0 - n, 0.3) for n in range(9))
     search = write_search("events.csv", searched("a.avi", (1, 3, "rear", 0.5)), validation=rows)

@@ -34,6 +34,7 @@ def test_compared_videos_of_one_name_may_differ(caplog, other, is_doubtful):
     assert ("same recording" in caplog.text) == is_doubtful
 
 
+@pytest.mark.slow
 def test_a_new_elan_file_may_not_be_coded_yet(caplog):
     eaf("day1", tier("posture", "sit"))
     eaf("day2")
@@ -49,6 +50,7 @@ def test_a_tier_without_a_participant_is_no_further_animal(caplog):
     assert "no tier like light" in caplog.text
 
 
+@pytest.mark.slow
 def test_an_empty_tier_separates_the_texts_of_two_files():
     eaf("day1", tier("hand", "moving"), tier("foot"))
     eaf("day2", tier("foot", "moving"))

@@ -250,6 +250,7 @@ def test_a_group_may_be_named_after_its_first_recording():
     assert tested_recordings.units_of(tested).number == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("track", ["", "track_0"])
 def test_either_side_names_the_animals(mice, track):
     model = mice.assign(subject=track)
@@ -267,6 +268,7 @@ def test_groups_come_before_subjects(mice, groups, number):
     assert count_units(mice, grouped)["groom", "total"] == number
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("by", "size"), [("dose", "n = 4 (2)"), ("Group", "n = 4 (1)")])
 def test_a_level_with_one_unit_has_one(mice, by, size):
     events = mice[:10].assign(**{by: ["high"] * 6 + ["low"] * 4})
@@ -299,6 +301,7 @@ def test_a_unit_in_several_folds_is_reported(groups, is_split):
     assert ("--folds subject" in tested_recordings.describe_leakage(tested, units)) == is_split
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("column", ["subject", "Mouse"])
 def test_the_table_of_variables_may_name_the_animals(mice, column):
     variables = mice[:10][["video", "subject"]].rename(columns={"subject": column}).assign(dose="1")
@@ -318,6 +321,7 @@ def test_the_training_report_warns_of_recordings_without_a_group(groups, is_warn
     assert ("group" in str(build_recording_page.notes(tested, ["rear"], Path()))) == is_warned
 
 
+@pytest.mark.slow
 def test_the_tables_title_for_the_subjects_is_refused_with_advice_that_works(mice):
     variables = mice[:10][["video", "subject"]].rename(columns={"subject": "mouse_id"})
     events = pd.concat([mice, mice.assign(subject="stimulus")])

@@ -40,6 +40,7 @@ def classes_in(pixels):
     return [name for name, distance in distances.items() if (distance < 30).sum() > 12]
 
 
+@pytest.mark.slow
 def test_each_frame_keeps_its_picture_and_shows_its_behaviours():
     frames = labelled()
 
@@ -76,6 +77,7 @@ def test_frames_of_an_odd_size_keep_their_uneven_times():
     assert classes_in(frames[1.2][HEIGHT : HEIGHT + HEADER_PX]) == ["groom"]
 
 
+@pytest.mark.slow
 def test_an_animals_behaviour_is_shown_beside_it():
     write_film(Path("cage.mp4"), greys(40, (120, 320)))
     animals = ("a", 9), ("b", 200)
@@ -87,6 +89,7 @@ def test_an_animals_behaviour_is_shown_beside_it():
     assert [classes_in(half) for half in np.hsplit(picture, 2)] == [["groom"], ["rear"]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["day9.mp4", "day8.mp4", "notes.mp4"])
 def test_only_a_labelled_video_is_replaced(name):
     write_film(Path("day8.mp4"), greys(5))
@@ -100,6 +103,7 @@ def test_only_a_labelled_video_is_replaced(name):
     assert len(labelled()) == len(labelled([])) == 40
 
 
+@pytest.mark.slow
 def test_a_labelled_video_is_not_taken_for_a_recording_without_a_warning(caplog):
     Path("talk").mkdir()
     labelled()
@@ -112,6 +116,7 @@ def test_a_labelled_video_is_not_taken_for_a_recording_without_a_warning(caplog)
     assert "talk.mp4" in caplog.text
 
 
+@pytest.mark.slow
 def test_memory_does_not_grow_with_the_videos_length():
     def peak_bytes(num_frames):
         write_film(Path("long.mp4"), greys(num_frames, step=0))

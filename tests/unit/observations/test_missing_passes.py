@@ -47,6 +47,7 @@ def counts():
     return {row: events for row, (events,) in budget("lab", columns=["events"]).items()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["{label}/{day}.csv", "{label}/{day}_events.txt"])
 def test_a_recording_without_the_file_of_a_pass_is_not_labelled_for_it(name):
     for day, label in (("day1", "groom"), ("day1", "rear"), ("day2", "groom")):
@@ -63,6 +64,7 @@ def test_a_file_outside_the_passes_gets_a_warning(caplog):
     assert any("rear" in text and "day2" in text for text in caplog.messages)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("tiers", "barks"),
     [
@@ -108,6 +110,7 @@ def test_tiers_that_may_be_animals_stay_apart_with_a_warning(caplog):
     assert "participants" in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first", "background", "warning"),
     [(0, "", ""), (0, "NA", "NA in label is background"), (1, "", "frames count from 0")],

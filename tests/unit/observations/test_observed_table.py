@@ -108,6 +108,7 @@ def test_an_unrelated_class_changes_no_other_row(animals, addition):
     assert results(is_added=True) == results(is_added=False)
 
 
+@pytest.mark.slow
 def test_an_unlabelled_recording_changes_no_other_row():
     for name, start in ("anna", 0), ("ben", 60):
         rows = [f"{n},{int(n < 20)},{int(start <= n < start + 120)}" for n in range(200)]
@@ -205,6 +206,7 @@ def test_a_point_event_among_bouts_is_reported():
     assert [row["where"] for row in time_budget("t.csv").attrs["assumptions"]] == ["b.avi at 7"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("marks", "rows"),
     [
@@ -248,6 +250,7 @@ def test_a_class_that_is_added_in_a_spreadsheet_gets_no_zero_in_unedited_recordi
     assert budget("events.csv", "dig", "events") == [("a.avi", 1)]
 
 
+@pytest.mark.slow
 @given(st.frozensets(st.text()), st.text())
 def test_any_classes_can_be_listed_and_other_text_is_refused(classes, text):
     assert decode_classes(encode_classes(classes)) == classes
@@ -255,6 +258,7 @@ def test_any_classes_can_be_listed_and_other_text_is_refused(classes, text):
         decode_classes(f"x{text}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("make_detections", [search, review])
 def test_a_person_outranks_a_model_whichever_is_newer(make_detections):
     for files in permutations([make_detections("events"), write("anna.csv", "a.avi,2,9,groom,")]):

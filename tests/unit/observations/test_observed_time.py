@@ -130,6 +130,7 @@ def test_a_watched_animal_has_zeros_and_an_absent_one_no_row():
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "rows"),
     [
@@ -209,6 +210,7 @@ def test_in_a_table_animals_that_live_together_are_watched_together():
     assert [key[:3] for key in budget("t.csv")] == ["1 a", "1 b", "2 a", "2 b", "3 c", "4 a"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first", "second", "expected"),
     [

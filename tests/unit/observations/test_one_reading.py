@@ -248,6 +248,7 @@ def test_the_newer_file_counts_where_it_is_labelled(root, write):
     assert read(root) == {"groom": "#.....#?", **REAR}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("write", [*WITH_UNLABELLED, feral, boris, elan])
 def test_a_behaviour_that_a_file_does_not_declare_is_not_absent(root, write):
     write(root / "a", GROOM)
@@ -386,6 +387,7 @@ def test_a_tracked_animal_without_events_is_background_where_it_is_labelled(root
     assert [targets(root, animal, "groom") for animal in "01"] == [first, "????...."]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("second", "is_doubtful"),
     [({"groom": "????.#.."}, True), (REAR, True), ({"groom": "??......"}, False)],

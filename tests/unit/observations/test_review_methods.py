@@ -26,6 +26,7 @@ def add(arguments, label="nothing", start=0, end=SECONDS):
     motion(f"label {arguments}")["POST edit/<int:index>"](index=0, sent=json.dumps(edit).encode())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [("--blind", "--blind"), ("--blind", ""), ("", "--blind")])
 def test_the_methods_cover_both_rounds(options):
     search(model="1a" * 32)
@@ -51,6 +52,7 @@ def test_a_model_does_not_miss_a_class_that_it_lacks():
     assert "dig" in methods
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_of_0_11", [False, True])
 def test_warnings_name_only_the_unfinished_recording(caplog, is_of_0_11):
     notes = ["Odd: a.avi", "Odd: b.avi", "Odd: a.avi and 1 more", "Odd model"]

@@ -47,6 +47,7 @@ def test_only_ambiguous_texts_keep_their_tier_and_in_all_files():
     assert counts() == {"day1 hand 1": 1, "day1 wave": 1, "day1 foot 1": 0, "day2 foot 1": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("names", "expected"),
     [
@@ -87,6 +88,7 @@ def test_dependent_tiers_have_the_participant_of_their_ancestor():
     assert counts() == {"day1 male move": 1, "day1 male trot": 1, "day1 male fast": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("other", "kappa"), [(LATE, -1), ([], 0)])
 def test_observers_who_swap_hand_and_foot_disagree(other, kappa):
     write_eaf("a.eaf", {"hand": EARLY, "foot": other}, DAY1)
@@ -116,6 +118,7 @@ def test_a_selected_tier_is_compared_with_a_model_of_all_tiers(name):
     assert kappas("a.eaf", path, "--tiers", "hand") == {"hand moving": 1, "all classes": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("texts", [("", "unsure"), ("unsure", "half hidden", "unsure")])
 def test_a_note_does_not_replace_the_class_of_its_tier(caplog, texts):
     write_eaf("lab/day1.eaf", {"groom": bouts("", "")})
@@ -125,6 +128,7 @@ def test_a_note_does_not_replace_the_class_of_its_tier(caplog, texts):
     assert "day2.eaf" in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "vocabulary", "texts"),
     [("behaviour", "", ["sit"]), ("posture", "postures", ["sit"]), ("posture", "", ["sit", "lie"])],
@@ -172,6 +176,7 @@ def test_training_saves_only_valid_tiers_and_later_commands_use_them(monkeypatch
     assert read_dataset_options(Path("lab")).tiers == ("hand",)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first", "day", "start"), [("side.avi", "day2", 4), ("day1.avi", "day1", 2)]
 )
@@ -205,6 +210,7 @@ def test_observers_tiers_that_are_named_in_full_get_advice(caplog):
     assert "no class in common" in caplog.text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("text", "is_doubtful"), [("look", True), ("sit", False)])
 def test_files_of_different_templates(caplog, text, is_doubtful):
     write_eaf("lab/day1.eaf", {"posture": bouts("sit")})

@@ -99,6 +99,7 @@ def test_verdicts(first, second, verdict):
     assert compare_totals(paired(first, second))[0].verdict == verdict
 
 
+@pytest.mark.slow
 @given(
     st.lists(st.tuples(*[st.sampled_from([0.0, 0.1, 1.0, 2.0, 9e4])] * 2), min_size=1, max_size=5)
 )
@@ -163,6 +164,7 @@ def test_the_criterion_equals_one_on_frames(frames, min_gap, min_bout):
     assert criterion.apply(runs(text), lambda label: [(0, 9)]) == runs(expected)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ENDINGS)
 def test_the_criterion_of_a_search_is_recorded_and_applies_to_both_sides(ending):
     spans = (1, 2), (2.2, 3), (5, 5.1)
@@ -194,6 +196,7 @@ def test_a_models_validation_follows_the_criterion():
     assert validation.summarise(BoutCriterion(0.3))[1].bias_percent == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ENDINGS)
 def test_a_later_budget_keeps_the_warnings_of_its_search(ending, caplog):
     recording = searched("a.avi", (1, 2, "rear", 0.5), is_novel=True)

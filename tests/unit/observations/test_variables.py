@@ -72,6 +72,7 @@ def test_a_row_of_another_folder_is_used_only_if_the_recording_may_have_moved(ca
     assert "".join(budget("video,dose\na,1\nold/b,2\n")["dose"].dropna()) == "11"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", ["chick,,3", ",chick,3", "a,chick,3"])
 def test_a_row_without_a_budget_is_named_unless_it_was_deselected(caplog, row):
     budget(f"video,subject,dose\na,,1\nnew/b.avi,,2\n{row}\n", "out.csv", recordings="a")
@@ -113,6 +114,7 @@ def test_values_that_differ_in_case_stay_apart_with_a_warning(caplog):
     assert "Aa and aa" in caplog.text
 
 
+@pytest.mark.slow
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(
     st.lists(
@@ -131,6 +133,7 @@ def test_values_survive_any_separator_and_encoding(values, separator, encoding):
     assert [table.look_up(video, "")["Dose (mg)"] for video in videos] == values
 
 
+@pytest.mark.slow
 def test_a_column_of_the_events_and_a_variable_of_boris_reach_the_budget():
     pd.read_csv("events.csv").assign(Treatment=[*"xxyy"]).to_csv("events.csv", index=False)
     project = json.loads(Path("events.boris").read_text())

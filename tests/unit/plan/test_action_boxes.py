@@ -53,6 +53,7 @@ def test_any_row_is_a_valid_box_or_refused(tmp_path_factory, cells):
         assert 0 <= box.x1 <= box.x2 <= 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "content", [b"b,902,5,3,50,28,,0.99", b"\x80\x04\x95", b"a,902,0,0,1,1,,0.99", b"b,902,0", None]
 )
@@ -65,6 +66,7 @@ def test_unusable_test_boxes_are_refused_before_any_job(make_plan, content):
         evaluation.detect_actions(make_plan(presets=with_boxes("people.csv")), *RUN)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("boxes", ["annotated", "people.csv", "data/ava/annotations/people.csv"])
 def test_only_detected_boxes_are_the_papers_task(tmp_path, monkeypatch, boxes):
     monkeypatch.chdir(tmp_path)
@@ -76,6 +78,7 @@ def test_only_detected_boxes_are_the_papers_task(tmp_path, monkeypatch, boxes):
     assert Path(boxes).name in table.settings["rows"][0]["note"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seconds", [600, 896, 900, 901, 905, 1081, 5400])
 def test_a_movie_that_is_neither_whole_nor_an_exact_cut_is_named(make_plan, caplog, seconds):
     frames = [f"b/{number}.jpg" for number in range(60)]

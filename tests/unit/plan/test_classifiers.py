@@ -68,6 +68,7 @@ def test_a_project_of_the_first_release_keeps_its_method(make_plan):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", [["ucf101"], ["ucf101", "pool"]])
 def test_a_student_repeats_the_default_runs_only_if_they_have_unlabelled_clips(make_plan, source):
     write_ucf101(Path("data/ucf101"))

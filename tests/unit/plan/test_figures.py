@@ -25,6 +25,7 @@ def choose(request, make_plan):
     return stage
 
 
+@pytest.mark.slow
 def test_chosen_videos_change_only_the_figure(choose, make_plan):
     first, second, *_ = ids_in_role(make_plan(), "test")
 

@@ -34,6 +34,7 @@ def test_no_folder_mixes_the_checkpoints_of_two_trainings(make_plan):
     assert {len([*folder.iterdir()]) for folder in Path().rglob("checkpoints")} == {1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("edit", "num_warnings"),
     [({"flow_scale_px": 3}, 0), ({"stride": 3}, 1), ({"rgb_std": [2, 2, 2]}, 1), (None, 0)],
@@ -86,6 +87,7 @@ def networks(make_plan):
     return planned
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["kept", "mosi"])
 def test_a_kept_checkpoint_brings_its_backbone_and_normalisation(networks, method):
     assert networks(method, "r3d-18") == ({"r3d-18"}, {7})

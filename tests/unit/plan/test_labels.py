@@ -87,6 +87,7 @@ def test_rows_with_one_budget_get_the_same_labels(make_plan, labelled_videos, pr
     assert [len(ids) for ids in labelled[plan.labels(preset)]] == [2 * 4 * 5]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", ["label_efficiency", "table1"])
 @pytest.mark.parametrize(("split", "is_tested"), [("split1", True), ("split2", False)])
 def test_no_teacher_is_scored_on_its_training_videos(make_plan, tmp_path, table, split, is_tested):
@@ -106,6 +107,7 @@ def test_one_labelled_recording_leaves_no_validation_set(make_plan):
     assert (roles(1), roles(4)) == (["test"], ["test", "validation"])
 
 
+@pytest.mark.slow
 def test_only_jobs_whose_labels_differ_from_release_0_5_are_repeated(make_plan):
     def repeated(**preset):
         plan = make_plan(presets={"demo": preset})

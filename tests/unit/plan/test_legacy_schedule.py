@@ -9,6 +9,7 @@ STEPS = {"unit": "steps", "length": 232254, "drops": [147798, 190026], "warmup":
 EPOCHS = {"unit": "epochs", "length": 22, "drops": [14, 18], "warmup": 0.19}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("edit", "inherited", "is_announced"),
     [

@@ -19,6 +19,7 @@ def planned(make_plan):
     return plan_and_hash
 
 
+@pytest.mark.slow
 def test_a_training_with_a_monitor_in_its_hash_keeps_its_folder_and_inputs(planned):
     plan, address = planned(MONITOR)
     assert planned(None)[1] == address
@@ -55,6 +56,7 @@ def test_a_monitor_repeats_nothing_beside_results_of_release_0_2(planned):
     assert planned(MONITOR)[1] == address
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("preset", "num_kept", "num_models"), [("paper", None, 6), ("paper", 0, 1), ("smoke", None, 1)]
 )

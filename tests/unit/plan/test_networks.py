@@ -16,6 +16,7 @@ def addresses(plan, changes):
     return by_name | {"flow": training.extract_features(plan, plan.preset(target), teacher)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "repeated"),
     [
@@ -33,6 +34,7 @@ def test_an_edit_repeats_only_the_trainings_that_read_it(make_plan, changes, rep
     assert {name for name in before if before[name] != after[name]} == repeated
 
 
+@pytest.mark.slow
 def test_results_that_were_hashed_with_an_unread_setting_are_kept(make_plan, monkeypatch):
     changes = {"clips.flow_scale_px": 3.0}
     fresh = addresses(make_plan(), changes)

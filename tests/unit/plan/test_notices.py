@@ -24,6 +24,7 @@ def ablate(make_plan, method, changes, **config):
     return "\n".join(describe_ignored_edits(plan)), usual["runs"] == edited["runs"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "key", "value"),
     [
@@ -43,6 +44,7 @@ def test_an_ignored_key_trains_no_second_network(make_plan, method, key, value):
     assert is_shared
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "changes", "has_notice"),
     [

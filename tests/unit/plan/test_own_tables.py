@@ -30,6 +30,7 @@ def rows(plan, table):
     return build_table(plan, "smoke", table).settings["rows"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_a_table_combines_own_and_built_in_parts(plan_with, encoding):
     table = "base: table2\nsetups: [short, modist_mini]\nsource: null"
@@ -86,6 +87,7 @@ def test_own_names_never_take_the_path_of_another_result(plan_with):
     assert not pattern.fullmatch("results/smoke_label_next")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["verdicts", "My-Table", "rate_sweep", "claims"])
 def test_a_table_whose_name_is_taken_or_invalid_is_refused_on_request(plan_with, name):
     plan = plan_with({name: TABLE})

@@ -120,6 +120,7 @@ def test_video_la_trains_on_five_scales_and_fine_tunes_on_two(jobs, table):
             assert len(seen["crop_scales"]) == 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", MODIST)
 def test_modist_counts_frames_as_slowfast(jobs, table):
     sampling = "segments" if table == "modist_table4" else "at_30_fps"

@@ -41,12 +41,14 @@ def plan_job(request, make_plan, monkeypatch):
     return inputs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("video_id", ["mine/a.mp4", "a", "ucf101/a", "other/a", "007"])
 def test_boxes_that_match_no_video_are_refused(plan_job, video_id):
     with pytest.raises(ConfigError, match=f"mine/a, found {video_id}"):
         plan_job(video_id)
 
 
+@pytest.mark.slow
 def test_a_figure_checks_its_boxes_too(plan_job):
     plan_job("mine/b", is_figure=True)
     with pytest.raises(ConfigError, match="mine/a, found a"):
@@ -65,6 +67,7 @@ def test_one_video_with_people_is_enough(plan_job, caplog):
     assert not caplog.records
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("video_ids", [["other/c"], []])
 def test_a_dataset_without_boxes_gets_a_warning(plan_job, caplog, video_ids):
     plan_job(*video_ids)

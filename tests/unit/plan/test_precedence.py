@@ -42,6 +42,7 @@ def write_table(**keys):
     Path("tables/mine.yaml").write_text(yaml.safe_dump({"base": "mosi_table1", **keys}))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "edit", "path", "value"),
     [
@@ -71,6 +72,7 @@ def test_a_derived_preset_has_the_recipe_of_its_base(make_plan):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "edit", "value"),
     [
@@ -131,6 +133,7 @@ def test_only_from_and_to_replace_a_section_of_the_recipe(make_plan, schedule, d
     assert (resolved["length"], resolved["decay"]) == (100, decay)
 
 
+@pytest.mark.slow
 def test_a_table_names_a_disabled_change_and_only_the_differences_of_its_jobs(tmp_path):
     half = {"name": "half", "method": "mosi", "changes": {"evaluation.clips.crop_scales": [0.5]}}
     write_table(rows=[half])
@@ -169,6 +172,7 @@ def test_our_profiles_and_examples_get_no_notice(target):
     assert describe_ignored_edits(plan) == []
 
 
+@pytest.mark.slow
 def test_a_rows_settings_are_listed_with_their_files_and_without_data():
     Path("config.yaml").write_text("presets: {paper: {training: {common: {dropout: 0.1}}}}")
 

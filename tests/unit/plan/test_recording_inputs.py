@@ -55,6 +55,7 @@ def are_extracted_again(plan, stage):
     ]
 
 
+@pytest.mark.slow
 def test_tracks_that_change_between_the_samples_are_extracted_again(planned):
     for name in "ab":
         Path(f"rec/{name}_tracks.csv").write_text(TRACKS)
@@ -65,6 +66,7 @@ def test_tracks_that_change_between_the_samples_are_extracted_again(planned):
     assert are_extracted_again(*planned()) == [False, True]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stored_by", ["this release", "0.11", "0.11, without features"])
 def test_only_a_recordings_own_boxes_count(planned, monkeypatch, stored_by):
     (boxes := Path("rec/boxes.csv")).write_text(BOXES)
@@ -90,6 +92,7 @@ def test_only_a_recordings_own_boxes_count(planned, monkeypatch, stored_by):
             assert supply.parts(source) == [part]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("file", "text", "repeated"),
     [

@@ -36,6 +36,7 @@ UNKNOWN = [
 ]
 
 
+@pytest.mark.slow
 def test_an_unknown_name_gets_the_choices(make_plan):
     plan = make_plan()
     for make, wildcards, parts in UNKNOWN:
@@ -45,6 +46,7 @@ def test_an_unknown_name_gets_the_choices(make_plan):
         assert [part for part in parts if part not in str(refusal.value)] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("preset", "make", "wildcards", "place"),
     [
@@ -71,6 +73,7 @@ def test_clips_of_flow_are_not_resized(make_plan, preset, make, wildcards, place
         make(plan, *wildcards.values())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("setting", "make", "wildcards"),
     [

@@ -62,6 +62,7 @@ def test_other_settings_than_the_papers_are_named(scope_of, target, config, word
     assert "kinetics400" in scope.source_differences[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("profile", ["1_gpu", "8_gpus"])
 def test_a_profile_keeps_the_published_values(scope_of, profile):
     config = yaml.safe_load((REPOSITORY / f"workflow/profiles/{profile}/settings.yaml").read_text())

@@ -69,6 +69,7 @@ def test_a_protocols_clips_follow_those_of_the_preset(tables_of):
     assert (clips["num_frames"], clips["stride"], clips["crop_scales"]) == (16, 2, [])
 
 
+@pytest.mark.slow
 def test_no_value_for_the_papers_clips_reaches_the_small_ones(tables_of):
     plan = tables_of().plan
 
@@ -78,6 +79,7 @@ def test_no_value_for_the_papers_clips_reaches_the_small_ones(tables_of):
             assert not [key for key in recipe if "clips." in key and "flip" not in key], table
 
 
+@pytest.mark.slow
 def test_a_preset_that_does_not_scale_the_protocols_says_what_its_rows_get(tables_of):
     tables = tables_of("laptop_few_labels")
 
@@ -117,6 +119,7 @@ def test_the_longer_baseline_has_the_same_labels_as_motionfit(tables_of):
     assert tables.rows("paper_gains")["random_longer"]["source"] == ""
 
 
+@pytest.mark.slow
 def test_the_nce_row_has_a_loss_that_penalises_a_collapse(tables_of):
     recipe = tables_of().settings("disagreements/ir_nce", "pretrain_instance_recognition")["recipe"]
     options = recipe["options"]
@@ -138,6 +141,7 @@ def test_the_targets_source_replaces_a_missing_one_unless_that_is_the_rows_point
     assert "kinetics400" in tables.rows("mosi_table5")["kinetics"]["unavailable"]
 
 
+@pytest.mark.slow
 def test_a_change_without_effect_is_named(tables_of):
     rows = tables_of().rows("idt_table7")
 
@@ -147,6 +151,7 @@ def test_a_change_without_effect_is_named(tables_of):
     assert not any(row["unavailable"] for row in tables_of("paper").rows("idt_table7").values())
 
 
+@pytest.mark.slow
 def test_a_row_that_is_named_after_the_papers_value_says_which_it_has(tables_of):
     tables = tables_of()
 
@@ -163,6 +168,7 @@ def test_a_change_to_the_common_value_reaches_a_method_that_has_another(tables_o
     assert presets[name]["evaluation"]["methods"]["random"]["trainable"] == "last_1"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "tables",
     [{"fixed": ["clips.strid"]}, {"protocols": {"ful": {}}}, {"protocols": {"full": {"clip": 1}}}],
@@ -172,6 +178,7 @@ def test_a_typo_in_the_section_tables_is_refused(tables_of, tables):
         tables_of(tables=tables).rows("table1")
 
 
+@pytest.mark.slow
 def test_claims_have_the_runs_of_their_tables_and_the_papers_effects(tables_of):
     tables = tables_of()
 

@@ -35,6 +35,7 @@ def test_only_the_papers_presets_and_those_derived_from_them_are_compact(make_pl
         assert codec(plan, extract, preset) == "lossless"
 
 
+@pytest.mark.slow
 @flow_and_maps
 def test_a_project_keeps_its_shards(make_plan, extract):
     address = finish(make_plan(storage=LOSSLESS), extract, "paper")
@@ -57,6 +58,7 @@ def notes_of(make_plan, rows, **config):
     return [row["note"] for row in table.settings["rows"]]
 
 
+@pytest.mark.slow
 def test_rows_name_their_codecs_if_stored_shards_differ(make_plan):
     changes = {"motion.flow.tvl1.num_warps": 4}
     rows = [{"name": "usual"}, {"name": "changed", "changes": changes}]
@@ -117,6 +119,7 @@ def test_motion_is_not_computed_from_h264(make_plan, extract):
 ONE_GPU = {"large_datasets": "h264"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("frames", "expected"), [(None, "jpeg h264"), ("jpeg", "jpeg jpeg"), ("h264", "h264 h264")]
 )
@@ -128,6 +131,7 @@ def test_only_large_datasets_get_h264_unless_all_do(make_plan, monkeypatch, fram
     assert [frame_codec(plan, stage, name) for name in ("demo_smoke", "demo")] == expected.split()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("earlier", "now"), [([H264], ONE_GPU), ([{}], ONE_GPU), ([{}, H264], ONE_GPU), ([ONE_GPU], {})]
 )

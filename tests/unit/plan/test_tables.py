@@ -29,6 +29,7 @@ def runs(rows, key):
     return {run[key] for row in rows for run in row["runs"]}
 
 
+@pytest.mark.slow
 def test_an_edit_of_one_row_moves_that_row_alone(rows_of):
     def edit(text):
         assert text.count("options.motion.axes: y") == 1
@@ -70,6 +71,7 @@ def test_a_claim_is_about_top1_and_needs_no_published_value(claimed, name):
     assert (row["measures"], row["published"], row["unavailable"]) == (("top1", "gain"), {}, "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("claim", "message"),
     [
@@ -92,6 +94,7 @@ def test_few_labels_are_drawn_several_times_and_all_labels_once(rows_of):
     assert len(runs(rows, "initial") - {""}) == 1
 
 
+@pytest.mark.slow
 def test_figures_show_the_network_behind_a_row(rows_of, make_plan):
     rows = {row["name"]: row["runs"][0] for row in rows_of("smoke", "mosi_figure7")}
     shown = "smoke_mosi_figure7", "unmasked", "demo_smoke.split1", 0
@@ -143,6 +146,7 @@ def test_one_setting_limits_the_labels_of_teachers_and_fine_tuning(make_plan):
     assert all("2 recordings" in note for note in table["note"].values())
 
 
+@pytest.mark.slow
 def test_the_baseline_with_equal_compute_trains_on_as_many_clips_as_motionfit(make_plan):
     def num_clips(method):
         plan, table = table5(make_plan, methods=[method])
@@ -195,6 +199,7 @@ def test_the_upper_bound_is_run_where_the_source_has_further_labels(make_plan, p
     assert not table5(make_plan, preset)[1]["unavailable"]["supervised"]
 
 
+@pytest.mark.slow
 def test_the_image_teacher_is_shared_and_only_fetched_for_rows_that_are_named(make_plan):
     plan, _ = table5(make_plan)
     build_table(plan, "demo", "leaderboard")
@@ -240,6 +245,7 @@ def test_a_row_lists_all_trainings_behind_it(make_plan):
     assert counts["video_la_idt"]["pretraining"] > 1
 
 
+@pytest.mark.slow
 def test_all_tables_are_those_that_need_no_other_kind_of_dataset(make_plan):
     plan = make_plan()
 

@@ -112,6 +112,7 @@ def test_the_command_starts_without_the_monitors_frames(pretrain, tmp_path, monk
     assert knn_monitor(args) == {}
 
 
+@pytest.mark.slow
 def test_it_stands_in_the_history_and_changes_no_weight(train):
     plain, watched = (
         train("a", False, dropout=0.5),

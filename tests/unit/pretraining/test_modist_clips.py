@@ -188,6 +188,7 @@ def test_every_start_moves_enough_or_none_does(means, shape, gap, threshold):
         assert max(strengths) == pytest.approx(strengths[chosen[0]])
 
 
+@pytest.mark.slow
 @given(MEANS, SHAPES, SHAPES, GAPS, SEEDS)
 def test_synchronous_clips_begin_together_wherever_the_visual_one_fits(
     means, visual, motion, gap, seed
@@ -243,6 +244,7 @@ def test_item_holds_query_and_key_of_both_modalities(stores, config, maps, motio
     np.testing.assert_array_equal(np.diff(moving, axis=1), 2)
 
 
+@pytest.mark.slow
 def test_motion_clips_come_from_where_enough_moves(stores, config, maps, motion_config):
     pairs = dataset(stores, config, reader(maps, motion_config))
     items = [pairs[SampleKey(0, seed)] for seed in range(200)]

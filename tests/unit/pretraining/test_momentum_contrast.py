@@ -1,3 +1,4 @@
+import pytest
 import torch
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -33,6 +34,7 @@ def filled(num_rows: int, batches: list[list[int]]) -> tuple[MemoryQueue, list[t
     return queue, pushed
 
 
+@pytest.mark.slow
 @settings(max_examples=60)
 @given(st.integers(1, 12), BATCHES)
 def test_holds_the_last_rows_in_the_order_of_a_ring(num_rows, batches):
@@ -45,6 +47,7 @@ def test_holds_the_last_rows_in_the_order_of_a_ring(num_rows, batches):
         assert int(queue.video_index[number % num_rows]) == video
 
 
+@pytest.mark.slow
 @settings(max_examples=60)
 @given(st.integers(1, 12), BATCHES, st.lists(st.integers(0, 5), min_size=1, max_size=4))
 def test_neither_empty_rows_nor_the_own_video_ever_enter(num_rows, batches, asking):

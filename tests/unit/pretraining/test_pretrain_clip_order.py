@@ -18,6 +18,7 @@ def train(pretrain):
     return run
 
 
+@pytest.mark.slow
 def test_the_published_model_is_a_backbone_without_a_head(train):
     path = train()
     stored = load_stored_model(path, "pretrain")
@@ -31,6 +32,7 @@ def test_the_published_model_is_a_backbone_without_a_head(train):
     assert {"loss", "top1", "step"} <= set(history.columns)
 
 
+@pytest.mark.slow
 def test_held_out_videos_score_the_same_orders_every_time(train):
     path = train(fraction=0.5, checkpoint="best")
     scores = read_history(path.with_name("history.parquet"))["validation_score"]

@@ -61,6 +61,7 @@ def test_the_published_model_gives_embeddings(train, options, caplog):
     assert "spread" in caplog.text
 
 
+@pytest.mark.slow
 def test_held_out_videos_are_trained_on_too(train, monkeypatch):
     seen = []
     read = ClipDataset.__getitem__
@@ -77,6 +78,7 @@ def test_held_out_videos_are_trained_on_too(train, monkeypatch):
     assert load_stored_model(path, "pretrain").meta.notes["num_videos"] == "4"
 
 
+@pytest.mark.slow
 def test_a_trained_model_starts_with_its_embedding_layer_and_bank(train, tiny_dataset, monkeypatch):
     banks = []
     forward = InstanceRecognition.forward

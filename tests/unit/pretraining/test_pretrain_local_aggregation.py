@@ -90,6 +90,7 @@ def tasks(monkeypatch):
     return made
 
 
+@pytest.mark.slow
 def test_the_bank_is_clustered_from_the_first_step_on(train, tasks, caplog):
     with caplog.at_level("INFO"):
         path = train()
@@ -105,6 +106,7 @@ def test_the_bank_is_clustered_from_the_first_step_on(train, tasks, caplog):
         assert name in caplog.text
 
 
+@pytest.mark.slow
 def test_fixed_clusters_are_those_of_the_trajectories_by_id(train, tasks, prior):
     train(options={"space": "trajectories"}, extra=prior())
 
@@ -114,6 +116,7 @@ def test_fixed_clusters_are_those_of_the_trajectories_by_id(train, tasks, prior)
     assert not any(changed for _, changed in task.clustered)
 
 
+@pytest.mark.slow
 def test_joint_clusters_are_of_rows_and_vectors_side_by_side(train, tasks, prior, monkeypatch):
     asked = []
     cluster = pretrain_local_aggregation.cluster_rows
@@ -135,6 +138,7 @@ def test_joint_clusters_are_of_rows_and_vectors_side_by_side(train, tasks, prior
         assert labels == sorted(labels) or labels == sorted(labels, reverse=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("space", ["trajectories", "joint"])
 def test_videos_without_trajectories_are_left_out_by_name(train, tasks, prior, space, caplog):
     known = [VIDEOS[0], VIDEOS[2], VIDEOS[3]]

@@ -67,6 +67,7 @@ def train(pretrain, tmp_path):
     return run
 
 
+@pytest.mark.slow
 def test_a_backbone_without_a_head_is_trained_and_published(train):
     stored, history = train(fraction=0.25, checkpoint="best")
 
@@ -80,6 +81,7 @@ def test_a_backbone_without_a_head_is_trained_and_published(train):
     assert history["validation_score"].between(0, 1).all()
 
 
+@pytest.mark.slow
 def test_raw_flow_is_read_by_the_same_reader(train, tmp_path):
     folder = tmp_path / "flow"
     folder.mkdir()
@@ -90,6 +92,7 @@ def test_raw_flow_is_read_by_the_same_reader(train, tmp_path):
         train(motion(copies=3), stores=write_edges(folder, TRAIN, "raw-flow"))
 
 
+@pytest.mark.slow
 def test_a_part_of_the_source_is_taken(train, caplog):
     stored, _ = train({"source_subset": {"num_videos": 3, "seed": 0}})
 
@@ -100,6 +103,7 @@ def test_a_part_of_the_source_is_taken(train, caplog):
         train({"source_subset": {"num_videos": 9, "seed": 0}})
 
 
+@pytest.mark.slow
 def test_videos_without_maps_are_left_out_aloud(train, tmp_path, caplog):
     folder = tmp_path / "few"
     folder.mkdir()
@@ -111,6 +115,7 @@ def test_videos_without_maps_are_left_out_aloud(train, tmp_path, caplog):
         train(name="none", stores=write_edges(folder, TEST))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "changes", "message"),
     [

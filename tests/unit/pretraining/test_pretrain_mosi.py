@@ -126,6 +126,7 @@ def batch(seeds=(3, 2**63 - 1), indices=(0, 1)):
     }
 
 
+@pytest.mark.slow
 def test_the_loss_is_the_mean_over_all_sequences(task):
     task.eval()
     clips, labels = task.motion.generate(batch()["image"], sample_seeds(batch()))

@@ -72,6 +72,7 @@ def test_memory_is_estimated_with_or_without_the_objective(
     assert ("backbone alone" in caplog.text) == reads_values
 
 
+@pytest.mark.slow
 def test_a_score_is_validated_and_the_batch_is_drawn(train):
     scored = f"{OBJECTIVE}\n    def score(self, batch): return batch['flow'].shape[1]"
 
@@ -148,6 +149,7 @@ def test_training_a_copy_of_the_backbone_is_noticed(train):
     assert history_remarks(long_history(train, text)) == [UNCHANGED]
 
 
+@pytest.mark.slow
 def test_the_batch_figure_shows_the_input_of_forward_map(train):
     model = train(DENSE.replace("SIGN", "1").replace("[:, 0]", "[:, 0].mul(0).add(9)"))
 

@@ -135,6 +135,7 @@ def repeated(make_plan):
     return warning
 
 
+@pytest.mark.slow
 def test_hours_of_finished_work_are_named_with_the_reason(repeated):
     assert re.search("(?s)release.* 2 h .*finetune", repeated(7200, "finetune 1"))
     assert "inputs" in repeated(7200, "finetune 2")

@@ -11,6 +11,7 @@ DEFAULT_MODEL = (
 )
 
 
+@pytest.mark.slow
 def test_only_commands_with_networks_are_refused_without_torch(monkeypatch):
     find_spec = importlib.util.find_spec
     absent = ("torch", "matplotlib", "transformers")

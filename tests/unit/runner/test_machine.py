@@ -80,6 +80,7 @@ def test_a_file_system_without_locks_gets_a_warning_and_no_clean_up(folder, monk
         assert list(SNAKEMAKE_LOCKS.iterdir()) != []
 
 
+@pytest.mark.slow
 def test_a_second_run_is_told_of_the_first_until_that_is_killed(folder, other):
     first = other("hold_for_run")
     (SNAKEMAKE_LOCKS / "1.input.lock").write_text("results/settings/a")
@@ -93,6 +94,7 @@ def test_a_second_run_is_told_of_the_first_until_that_is_killed(folder, other):
         pass
 
 
+@pytest.mark.slow
 def test_jobs_that_outlive_their_run_keep_the_next_one_out(folder, other):
     job = other("hold_for_job")
     with pytest.raises(PipelineError, match="jobs of a killed run"):

@@ -41,6 +41,7 @@ def test_the_default_encoder_is_turned_off_wherever_the_dataset_is_defined(optio
     assert config["presets"] == {"cpu": {"looks": ""}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "changes"),
     [

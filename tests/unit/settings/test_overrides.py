@@ -111,6 +111,7 @@ VALUES = st.recursive(
 )
 
 
+@pytest.mark.slow
 @settings(derandomize=True, deadline=None, max_examples=50)
 @given(VALUES, VALUES)
 def test_any_two_values_can_share_one_set(first, second):

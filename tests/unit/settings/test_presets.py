@@ -36,6 +36,7 @@ def test_an_edit_of_all_trainings_reaches_each(base):
     assert set(lengths(resolved["mine"]).values()) == {7000}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("base", ["paper", "demo", "cpu"])
 def test_an_edit_of_fine_tuning_reaches_every_row(base):
     change = {"evaluation": {"finetuning": {"schedule": {"length": 7000}}}}
@@ -116,6 +117,7 @@ def test_a_protocol_is_part_of_the_variant_where_it_changes_anything(variants):
         variants.variant("paper", {}, "ful")
 
 
+@pytest.mark.slow
 def test_the_profile_for_8_gpus_trains_on_as_many_videos_a_step_in_bfloat16():
     overlay = yaml.safe_load((WORKFLOW / "profiles/8_gpus/settings.yaml").read_text())
     for_gpus, usual = read_settings(overlay, WORKFLOW).presets["paper"], presets()["paper"]

@@ -34,6 +34,7 @@ def windows(path, seconds):
     return {end: [*window] for end, window in classify_stream.windows(frames, seconds)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "codec", "rate", "times", "sizes"),
     [
@@ -52,6 +53,7 @@ def test_windows_follow_the_timestamps(tmp_path, capsys, name, codec, rate, time
     assert not capsys.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("cos", "sin"), [(0, 1), (-1, 0), (0, -1)])
 def test_large_rotated_frames_are_upright_and_small(tmp_path, monkeypatch, cos, sin):
     path = write(tmp_path / "phone.mp4", np.arange(3) / 30, size=(520, 640))

@@ -33,6 +33,7 @@ def claim(build, runs):
     return built
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("scores", "verdict"),
     [((24, 55, 86), "confirmed"), ((16, 45, 74), "contradicted"), ((30, 49, 86), "inconclusive")],

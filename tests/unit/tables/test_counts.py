@@ -29,6 +29,7 @@ def test_one_factor_gives_scipys_t_test(shape):
     assert crossed.p_value() == pytest.approx(expected.pvalue)
 
 
+@pytest.mark.slow
 def test_the_components_add_up_to_the_variance_of_the_mean():
     rng, (s, d, g) = np.random.default_rng(0), (4, 6, 8)
     shapes = [(s, 1, 1), (1, d, 1), (1, 1, g), (s, d, 1), (s, 1, g), (1, d, g), (s, d, g)]

@@ -27,6 +27,7 @@ def typeset(request, build, runs):
     return out / "t.tex"
 
 
+@pytest.mark.slow
 def test_every_layout_has_the_same_gain_and_escapes_its_texts(typeset):
     source = typeset.read_text("utf-8")
 
@@ -37,6 +38,7 @@ def test_every_layout_has_the_same_gain_and_escapes_its_texts(typeset):
     assert source.count(r"5 \% \& \$x\_1") == 3
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex with booktabs")
 @pytest.mark.parametrize("columns", ["onecolumn", "twocolumn"])
 def test_the_table_compiles_and_fits_the_page(typeset, columns):

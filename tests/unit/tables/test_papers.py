@@ -56,6 +56,7 @@ def test_rows_beside_printed_numbers_of_video_la_jitter_colours_and_the_demo_doe
             assert set(colours.values()) == {is_jittered}, colours
 
 
+@pytest.mark.slow
 def test_mosi_trains_on_every_video_but_for_those_that_its_pretext_is_measured_on(rows):
     for row, preset in rows("mosi_*"):
         assert preset["validation"]["fraction"] == 0

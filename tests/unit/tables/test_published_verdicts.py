@@ -20,6 +20,7 @@ def run_alone(table, row, baseline, number):
     return TableCounts(counts, {row_key: baseline_key[0]})
 
 
+@pytest.mark.slow
 def test_a_repeated_claim_replaces_only_its_own_counts():
     repeat = run_alone("table5", "motionfit", "mars", number=2)
 

@@ -86,6 +86,7 @@ def test_deeplabcut_counts_from_the_corner_of_its_crop(video, protocol, suffix):
     check(video)
 
 
+@pytest.mark.slow
 def test_the_crop_of_another_analysis_or_one_that_was_off_is_not_applied(video):
     deeplabcut(video.with_name(f"{SCORER}.csv"))
     metadata(video, [50, 160, 30, 120], is_cropped=False)
@@ -139,6 +140,7 @@ def pandas_h5(path, key, coordinates, values):
         group["axis1"], group["block0_values"] = np.arange(len(values)), values
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", ["df_with_missing", "tracks", "df"])
 def test_newer_by_products_do_not_replace_the_tracks(video, key):
     pandas_h5(video.with_name(f"{SCORER}.h5"), key, ["x", "y"], CENTRES)
@@ -178,6 +180,7 @@ def sleap(path, points, video_path=""):
         file["video_path"] = video_path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_day2", [True, False])
 def test_a_sleap_project_may_be_named_after_one_of_its_videos(video, has_day2):
     sleap(video.with_name("day1.000_day1.analysis.h5"), POINTS)
@@ -254,6 +257,7 @@ def test_3d_tracks_with_a_stated_unit_give_keypoints_and_the_whole_frame(video, 
         read_tracks(path, video, 1, skeleton._replace(names=("nose",)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("software", "confidence"), [("DeepLabCut", [0.9, 0.9, 0.2]), ("SLEAP", [0.2, 0, 0.01])]
 )
@@ -276,6 +280,7 @@ def ultralytics(folder, centres, cells=lambda x, y, number: [x, y, 0.075, 0.1]):
         (folder / f"day1_{number}.txt").write_text(f"0 {line} 1\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stride", [2, 3])
 def test_the_stride_of_ultralytics_is_inferred_or_stated(video, stride):
     ultralytics(video.with_name("labels"), CENTRES[stride - 1 :: stride])
@@ -292,6 +297,7 @@ def test_motion_tells_a_stride_from_an_animal_that_left(video):
     check(video, CENTRES[:100], num_remarks=1, atol=1.5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "cells",
     [
@@ -306,6 +312,7 @@ def test_every_task_of_ultralytics_is_read_from_its_run(video, cells):
     check(video)
 
 
+@pytest.mark.slow
 def test_a_session_of_idtracker_may_have_several_resized_videos(video):
     first = film(video.with_name("day0.mp4"), CENTRES[:30:-1])
     folder = video.parent / "session_day0&day1_1/trajectories"
@@ -334,6 +341,7 @@ def test_boxes_that_are_not_on_motion_are_warned_of(video, points):
     assert len(read(video).remarks) == 1
 
 
+@pytest.mark.slow
 def test_long_videos_are_checked_by_seeking(video, monkeypatch):
     monkeypatch.setattr("pipelines.tracks.track_check.SEEK_SECONDS", 0.1)
     deeplabcut(video.with_name(f"{SCORER}.csv"))

@@ -111,6 +111,7 @@ def test_a_column_changes_the_result_or_is_named(tmp_path_factory, extras, rando
     assert {*tracks.skeleton.names} == {"nose", "tail"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("column", "step", "is_clear"),
     [

@@ -127,6 +127,7 @@ def test_coordinates_are_not_taken_for_names_of_videos(tmp_path):
     assert why_not_read(path) is None
 
 
+@pytest.mark.slow
 def test_features_follow_the_frame_rate_and_mark_gaps(tmp_path):
     write_annotated(tmp_path, {"has_video": False}, {"has_video": False})
     write_recording(tmp_path / "day1", has_video=False, unseen=dict.fromkeys(BODY, 12))

@@ -6,6 +6,7 @@ from pipelines import time_budget
 from pipelines.tracks.aligned_tracks import read_aligned_tracks
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("settings", "step", "warning"),
     [

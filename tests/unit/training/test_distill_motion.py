@@ -28,6 +28,7 @@ def train(tiny_dataset, tmp_path):
     return run
 
 
+@pytest.mark.slow
 def test_the_backbone_learns_and_the_classifier_does_not(train):
     stored = load_stored_model(train(), "rule")
     start = build_classifier(BACKBONE, 3, 1, 0.2, seed=0).state_dict()
@@ -39,6 +40,7 @@ def test_the_backbone_learns_and_the_classifier_does_not(train):
     assert not torch.equal(stored.state[name], start[name])
 
 
+@pytest.mark.slow
 def test_the_curve_is_a_squared_error_without_classes(train):
     model = train(fraction=0.25, checkpoint="best")
 

@@ -159,6 +159,7 @@ def test_a_killed_and_resumed_run_ends_bit_identical(tmp_path, optimizer, last_s
     assert whole.step == NUM_STEPS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("last_step", [1, 4, 6])
 @pytest.mark.parametrize(
     "chosen",

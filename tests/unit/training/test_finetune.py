@@ -46,6 +46,7 @@ def finetune(tiny_dataset, tmp_path):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_pretrained", [False, True])
 def test_residual_branches_start_at_zero_in_a_random_network_only(tmp_path, is_pretrained):
     path, recipe = tmp_path / "start.pt", TransferRecipe(zero_init_residual=True)
@@ -73,6 +74,7 @@ def test_frozen_stages_stay_as_they_were_pretrained(finetune, models):
     assert [name for name in trained if not torch.equal(stored.state[name], start[name])] != []
 
 
+@pytest.mark.slow
 def test_a_linear_probe_keeps_the_backbone_and_its_statistics(finetune, models):
     start = load_stored_model(models["pretrained"], "rule").state
     kept = load_stored_model(
@@ -94,6 +96,7 @@ def test_a_linear_probe_keeps_the_backbone_and_its_statistics(finetune, models):
     assert not torch.equal(kept["fc.weight"], moved["fc.weight"])
 
 
+@pytest.mark.slow
 def test_few_labels_are_an_epoch_of_their_videos(finetune, tmp_path):
     whole = finetune("a")
     few = finetune("b", labels={"per_class": 1})
@@ -103,6 +106,7 @@ def test_few_labels_are_an_epoch_of_their_videos(finetune, tmp_path):
     assert load_stored_model(few, "rule").meta.classes == CLASSES
 
 
+@pytest.mark.slow
 def test_a_teacher_with_weight_adds_to_the_loss(finetune, models):
     def first_loss(name, weight):
         model = finetune(
@@ -119,6 +123,7 @@ def test_a_teacher_with_weight_adds_to_the_loss(finetune, models):
     assert fifty - nothing == pytest.approx(50 * (one - nothing), rel=1e-3)
 
 
+@pytest.mark.slow
 def test_moved_colours_train_another_model(finetune):
     colour = {"brightness": 0.5, "contrast": 0.5, "saturation": 0.5, "hue": 0.25}
     colour |= {"probability": 1.0, "grey_probability": 0.3, "grey_first": True}

@@ -55,6 +55,7 @@ def test_every_clip_is_looked_up_where_it_lies(train, monkeypatch):
     assert {label for _, first, _, label in asked if first > 2} == {2}
 
 
+@pytest.mark.slow
 def test_neighbours_add_two_heads_that_are_not_published(train):
     alone, beside = train(), train(name="b", neighbour_labels=True, fraction=0.5, checkpoint="best")
 
@@ -66,6 +67,7 @@ def test_neighbours_add_two_heads_that_are_not_published(train):
     assert 0 <= float(second.meta.notes["best_validation_score"]) <= 1
 
 
+@pytest.mark.slow
 def test_the_order_of_clips_counts_below_lambda_1(train):
     history = read_history(train(class_weight=0.5, clip_gap=0).with_name("history.parquet"))
     alone = read_history(train(name="b").with_name("history.parquet"))

@@ -33,6 +33,7 @@ def train(tiny_dataset, tmp_path):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("modality", ["flow", "rgb"])
 def test_a_classifier_of_the_splits_classes_is_trained(train, modality):
     model = train(modality=modality)
@@ -47,6 +48,7 @@ def test_a_classifier_of_the_splits_classes_is_trained(train, modality):
     assert history["loss"].between(0.01, 5).all()
 
 
+@pytest.mark.slow
 def test_equal_runs_give_equal_bytes_and_another_seed_another_model(train):
     first, second = train("a"), train("b")
     other = load_stored_model(train("c", seed=1), "rule").state
@@ -55,6 +57,7 @@ def test_equal_runs_give_equal_bytes_and_another_seed_another_model(train):
     assert not torch.equal(load_stored_model(first, "rule").state["fc.weight"], other["fc.weight"])
 
 
+@pytest.mark.slow
 def test_motion_is_learned(train):
     # Left and right differ in the sign of their flow alone.
     optimizer = {**RECIPE["optimizer"], "learning_rate": 0.005}
@@ -72,6 +75,7 @@ def test_held_out_videos_choose_the_checkpoint(train):
     assert 0 <= float(notes["best_validation_score"]) <= 1
 
 
+@pytest.mark.slow
 def test_the_order_head_is_not_stored_with_the_model(train):
     model = train(class_weight=0.5, fraction=0.5)
 
@@ -81,6 +85,7 @@ def test_the_order_head_is_not_stored_with_the_model(train):
     )
 
 
+@pytest.mark.slow
 def test_the_weights_of_a_pretraining_are_taken_over(train, tmp_path):
     still = {**RECIPE["optimizer"], "name": "sgd", "learning_rate": 1e-12, "weight_decay": 0.0}
     first = train(modality="rgb")

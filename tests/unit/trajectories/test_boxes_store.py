@@ -126,6 +126,7 @@ def test_people_of_real_videos_are_found_by_hog(shared_data):
     assert detect(np.zeros((24, 32, 3), np.uint8)).shape == (0, 5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("ending", ["csv", "parquet"])
 def test_foreign_boxes_do_not_depend_on_the_chunks(monkeypatch, tmp_path, ending, seed):

@@ -49,6 +49,7 @@ def test_few_inliers_are_not_trusted():
     assert fit_homography(grid(60), ends, 1.0) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keypoints", sorted(KEYPOINTS))
 def test_a_pan_is_found_and_undone(keypoints):
     world = texture(200, 260)

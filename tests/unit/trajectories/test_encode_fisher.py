@@ -43,6 +43,7 @@ def num_tracks(path):
         return source["num_tracks"][:].tolist()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["paper", "official"])
 def test_vectors_are_sketched_fisher_vectors(fitted, form):
     path = fitted.encode(form=form, keep_unsketched=True)
@@ -71,6 +72,7 @@ def test_bad_videos_are_recorded_and_left_out(fitted):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("max_tracks", [None, 20])
 def test_the_full_dump_gives_the_same_vectors(fitted, max_tracks):
     changes = {"max_tracks": max_tracks, "keep_unsketched": True}

@@ -108,6 +108,7 @@ def peer_fit(rows, start, config):
     ).fit(rows.astype(np.float64))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("num_iterations", [1, 3, 200])
 @pytest.mark.parametrize("spread", [1.0, 3.0])
 @pytest.mark.filterwarnings("ignore::sklearn.exceptions.ConvergenceWarning")

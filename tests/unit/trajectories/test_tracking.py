@@ -37,6 +37,7 @@ def literal(image, tracked, stride, quality):
     return np.array(points, np.float32).reshape(-1, 2)
 
 
+@pytest.mark.slow
 def test_points_are_those_of_a_literal_loop():
     image = texture(43, 58)
     image[:20, :20] = 99
@@ -164,6 +165,7 @@ def patch(image, field, x, y):
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("y", "x"), [(0, 0), (5, 10), (8, 18)])
 def test_sums_equal_those_of_the_pixels(y, x):
     image = texture(40, 50)

@@ -264,6 +264,7 @@ def test_a_frame_of_too_many_pixels_is_not_decoded(tmp_path, read):
     assert kind_of(read, path) in ("too-large", "unreadable")
 
 
+@pytest.mark.slow
 @both
 @pytest.mark.parametrize("num_samples", [2**21, 10**8])
 def test_an_index_of_4_kb_does_not_take_all_memory(tmp_path, make_video, read, num_samples):

@@ -62,6 +62,7 @@ def test_number_of_open_files_is_bounded(tmp_path, write_shard, monkeypatch):
     assert num_open_files() == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("hard_limit", "num_open"), [(30, 12), (9, 5)])
 def test_stores_share_what_the_hard_limit_allows(tmp_path, write_shard, hard_limit, num_open):
     """The limits count from the files that are open already."""

@@ -29,6 +29,7 @@ def test_the_image_jumps_across_each_dropout(tmp_path, name):
     assert len(timeline.remarks) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["a.mp4", "a.mkv", "a.avi"])
 @pytest.mark.parametrize("num_scenes", [2, MAX_EXAMINED + 3])
 def test_a_movement_continues_after_each_still_scene(tmp_path, name, num_scenes):

@@ -45,6 +45,7 @@ def test_where_the_rate_varies_each_part_is_thinned_alike(rates, target_fps):
         assert min(abs(num_kept - rate / step) for step in steps) <= 1
 
 
+@pytest.mark.slow
 @given(
     parts=st.lists(
         st.tuples(

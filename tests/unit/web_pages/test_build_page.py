@@ -109,6 +109,7 @@ def test_names_of_classes_and_files_are_text(page):
     assert "<b>0" not in text
 
 
+@pytest.mark.slow
 def test_the_page_says_what_must_be_known(page):
     text = page.read_text()
 

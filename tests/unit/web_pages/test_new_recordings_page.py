@@ -2,6 +2,7 @@ import base64
 import io
 
 import numpy as np
+import pytest
 from PIL import Image, ImageColor
 
 from pipelines.events.decoding import DetectedEvent
@@ -13,6 +14,7 @@ from tests.browser import Browser
 from tests.unit.labelling.conftest import write_clip
 
 
+@pytest.mark.slow
 def test_the_page_shows_ethogram_budget_and_the_least_confident_event_first(tmp_path):
     video, page, label = tmp_path / "day.avi", tmp_path / "page.html", "<b>wave</b>"
     write_clip(video, "down", seconds=10)
@@ -44,6 +46,7 @@ def test_the_page_shows_ethogram_budget_and_the_least_confident_event_first(tmp_
         assert browser.ask("document.documentElement.scrollWidth") <= 400
 
 
+@pytest.mark.slow
 def test_the_shortest_events_are_visible_in_the_ethogram(tmp_path):
     starts, page = range(0, 601, 10), tmp_path / "page.html"
     events = [DetectedEvent(start, start + 0.1, "rear", 0.5) for start in starts]

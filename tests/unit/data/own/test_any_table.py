@@ -4,6 +4,7 @@ import tempfile
 from contextlib import suppress
 from pathlib import Path
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -27,6 +28,7 @@ FORMS = st.tuples(
 ).map(lambda parts: Form(*parts))
 
 
+@pytest.mark.slow
 @FEW
 @given(st.lists(st.tuples(CELLS, CELLS), max_size=4), FORMS)
 def test_every_table_is_read_back_as_it_was_written(cells, form):
@@ -71,6 +73,7 @@ NAMES = st.text(LETTERS, min_size=1, max_size=8).filter(
 )
 
 
+@pytest.mark.slow
 @FEW
 @given(st.lists(NAMES, min_size=1, max_size=3))
 @example(["~", "'=1"])

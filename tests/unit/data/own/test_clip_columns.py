@@ -32,6 +32,7 @@ def splits_of(rows):
     return [name for name in rows[0] if name.startswith("split")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "header",
     ["subject", "Animal", "participant", "mouse_id", "Recording", "source_video", "Maus", "被试"],
@@ -50,6 +51,7 @@ def test_an_animal_comes_before_its_sessions(draw):
     assert {row["group"] for row in rows} == {row["rat"] for row in rows}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("header", "cells"),
     [
@@ -75,6 +77,7 @@ def test_folds_are_tested_one_by_one(draw):
     assert tested == {("1", "split1"), ("2", "split2"), ("3", "split3")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("header", "cells"),
     [

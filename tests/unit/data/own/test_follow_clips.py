@@ -228,6 +228,7 @@ def test_swapped_class_folders_change_only_the_labels_that_they_implied(edited):
     assert by_content() == edited
 
 
+@pytest.mark.slow
 def test_another_video_under_the_name_of_an_absent_clip_is_new(edited):
     names = ["hug/0.mp4", "hug/1.mp4", "../others/0.mp4"]
     for name in names:
@@ -240,6 +241,7 @@ def test_another_video_under_the_name_of_an_absent_clip_is_new(edited):
     assert [rows(ROOT).get(name, {}).get("label") for name in names] == ["hug", "hug", None]
 
 
+@pytest.mark.slow
 def test_entries_survive_a_run_with_both_the_original_and_its_successor(edited):
     successors = {"hug/0.mp4": "hug/0.avi", "hug/1.mp4": "hug/copy.mp4"}
     for old, new in successors.items():
@@ -252,6 +254,7 @@ def test_entries_survive_a_run_with_both_the_original_and_its_successor(edited):
     assert by_content() == edited
 
 
+@pytest.mark.slow
 def test_a_clip_is_not_used_while_it_is_in_two_classes(edited):
     shutil.copy(ROOT / "hug/2.mp4", ROOT / "kick/copy.mp4")
     for _ in range(2):
@@ -262,6 +265,7 @@ def test_a_clip_is_not_used_while_it_is_in_two_classes(edited):
     assert by_content() == edited
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_all", [False, True])
 def test_a_split_goes_and_returns_with_its_test_clips(edited, is_all):
     away = [clip for clip, row in rows(ROOT).items() if is_all or row["split2"] == "test"]
@@ -347,6 +351,7 @@ def test_a_dry_run_follows_clips_only_in_its_copy(edited):
     assert rows(Path(), "copy.csv") == rows(ROOT)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("num_writes", range(4))
 def test_a_killed_run_moves_no_row_twice(edited, monkeypatch, num_writes):
     swap("hug/0.mp4", "hug/2.mp4")

@@ -58,6 +58,7 @@ def roles_by_clip(root):
     return sorted((nfd(video.path), video.label, video.roles) for video in videos)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spelling", [nfd, str.upper])
 def test_a_copy_with_other_spellings_keeps_its_split(tmp_path, apfs, spelling):
     first, copy = tmp_path / "first", tmp_path / "copy"

@@ -60,6 +60,7 @@ def test_two_labels_for_one_clip_are_asked_for():
         add_labels(labels("video,label\npool/1.mp4,wave\npool/1.mp4,point\n"), Path("clips"))
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("here")
 def test_labels_that_several_people_give_at_once_are_all_there():
     Path("clips/annotations.csv").write_text(
@@ -76,6 +77,7 @@ def test_labels_that_several_people_give_at_once_are_all_there():
     assert {f"../pool/{n}.mp4" for n in range(8)} < known().keys()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("work", [update, lambda: add_labels(Path("typed.csv"), Path("clips"))])
 def test_what_is_saved_while_a_table_is_changed_stays(here, monkeypatch, work):
     update()

@@ -406,6 +406,7 @@ def typed(folder, **labels):
     return path
 
 
+@pytest.mark.slow
 def test_typed_labels_are_taken_and_have_their_splits_drawn(clips, tmp_path_factory):
     elsewhere = tmp_path_factory.mktemp("elsewhere")
     add(elsewhere, *(f"pool/{name}.mp4" for name in "abc"))
@@ -531,6 +532,7 @@ def elsewhere(clips, tmp_path_factory):
     return elsewhere
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("elsewhere")
 @pytest.mark.parametrize("are_two_classes", [False, True])
 def test_a_renamed_class_that_other_clips_still_have_stops_the_run(clips, are_two_classes):
@@ -558,6 +560,7 @@ def test_a_removed_folder_is_told_of_clips_that_keep_its_name(clips, tmp_path_fa
     assert "Folder hug" in update(clips)
 
 
+@pytest.mark.slow
 def test_typed_labels_of_clips_elsewhere_come_back_with_them(clips, elsewhere):
     before = rows(clips)
 
@@ -570,6 +573,7 @@ def test_typed_labels_of_clips_elsewhere_come_back_with_them(clips, elsewhere):
     assert rows(clips) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("header", ["video,label", "video,label,group"])
 def test_a_misspelt_row_of_a_table_that_replaces_a_drawn_one_is_told_and_stays(clips, header):
     update(clips)

@@ -96,6 +96,7 @@ def test_added_clips_join_their_scene_and_move_no_other():
     assert all(rows[clip] == row for clip, row in before.items())
 
 
+@pytest.mark.slow
 def test_one_fixed_camera_is_tested_with_a_caveat():
     for take in range(10):
         film("ab"[take % 2], 0, take, pan_px=0)
@@ -107,6 +108,7 @@ def test_one_fixed_camera_is_tested_with_a_caveat():
     assert "only to that scene" in sentence
 
 
+@pytest.mark.slow
 def test_a_scene_in_both_the_train_and_the_test_folder_is_reported():
     for scene in range(4):
         film(f"train/{'ab'[scene % 2]}", scene, 0)

@@ -67,6 +67,7 @@ def replace_by_unlisted():
     (ROOT / "hug/blurred.mp4").replace(ROOT / "hug/0.mp4")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("suffix", [".mp4", ""])
 @pytest.mark.parametrize("rename", [shift, insert, swap_in_two_runs, replace_by_unlisted])
 def test_rows_of_other_videos_are_refused_and_the_copy_corrects_them(rename, suffix):
@@ -121,6 +122,7 @@ def export(day, column="mouse", corrected=""):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("column", ["mouse", "note"])
 @pytest.mark.parametrize("corrected", ["", "hug/2.mp4"])
 @pytest.mark.parametrize("rename", [shift, insert])

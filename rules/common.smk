@@ -87,7 +87,7 @@ computed, uncompared, download_for = planned.computed, planned.uncompared, plann
 root = uncompared(Plan.root)
 
 # For `--sdm conda`.
-ENVIRONMENT = "../envs/pipeline.yaml"
+ENVIRONMENT = session.conda_recipe
 COMPUTE = plan.settings.compute
 # The memory of a process that runs a network, without its loader.
 NETWORK_MB, RETRIEVAL_MB = 8000, 16000

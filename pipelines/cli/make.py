@@ -17,7 +17,7 @@ with the project's workflow and accepts all of its options:
   --config KEY=VALUE ...       override settings, such as compute.num_workers=4 or clips.stride=2
   -n                           dry run: list the jobs without running them
   --cores N                    number of cores to use (default: all)
-  --workflow-profile slurm     run on a Slurm cluster
+  --workflow-profile NAME      run on a cluster: slurm, pbs, sge, lsf or htcondor
 
 `python -m snakemake --help` lists the others.
 """

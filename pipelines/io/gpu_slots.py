@@ -35,8 +35,8 @@ def reserve_gpu() -> IO[str] | None:
     if VARIABLE not in os.environ or "LOCAL_RANK" in os.environ:
         return None
     gpus = visible_gpus()
-    # Two Slurm allocations on one node may use the same index for different GPUs.
-    owner = os.environ.get("SLURM_JOB_ID", "")
+    # Two allocations on one node may use the same index for different GPUs.
+    owner = "".join(os.getenv(name, "") for name in ("SLURM_JOB_ID", "LSB_JOBID", "PBS_JOBID"))
     has_logged = False
     while gpus:
         for slot in range(int(os.environ[VARIABLE])):

@@ -28,7 +28,7 @@ from pipelines.settings.sections import Section
 PREPROCESSING = "preprocessing"
 MEMORY_SHARE = 0.9  # Of a machine's or node's memory, for jobs.
 CORE_SHARE = 7 / 8  # Of a node that may reserve cores, if Slurm does not tell how many.
-JOB_CORES = "PIPELINE_JOB_CORES"  # Environment variable with a Slurm job's cores on each node.
+JOB_CORES = "PIPELINE_JOB_CORES"  # Environment variable with a cluster job's cores on each node.
 
 log = logging.getLogger(__name__)
 
@@ -71,6 +71,11 @@ class Cores:
         self._is_local = executor.common_settings.local_exec and not is_dry_cluster
         self.is_for_cluster = not self._is_local
         self.num_gpus = count_gpus(self._compute) if self._is_local else 0
+        if self.is_for_cluster and self._has_all_cores():
+            # They are the login node's: our default profile's `all` overrides a site's `cores`.
+            settings = workflow.resource_settings
+            settings.cores = None
+            workflow.register_resource("_cores", sys.maxsize)
         if self.num_cores < (workflow.resource_settings.cores or 0) and self._has_all_cores():
             workflow.register_resource("_cores", self.num_cores)
         # An importing workflow's rules may use these names in another way.
@@ -93,7 +98,7 @@ class Cores:
         self.num_gpus = 0
 
     def warn_of_limit(self, jobs: Iterable[Snakemake]) -> None:
-        """Warn if --cores, as in the profiles for one machine, cuts a cluster's GPU jobs."""
+        """Warn if a number in --cores cuts a cluster's GPU jobs."""
         limit = self._workflow.resource_settings.cores
         if self._is_local or not limit or not any(requests_gpu(job.resources) for job in jobs):
             return
@@ -101,7 +106,7 @@ class Cores:
         if limit < needed:
             log.warning(
                 "A training needs %d cores with its data loader, but --cores or the profile limits "
-                "each job to %d. Use --workflow-profile slurm without --cores, or raise --cores.",
+                "each job to %d. Omit --cores, or raise it.",
                 needed,
                 limit,
             )

@@ -96,7 +96,9 @@ class Failures(logging.Handler):
     def summary(self, failed: Collection[int]) -> str:
         """Format some failed jobs, grouped by their reasons."""
         groups = defaultdict[tuple[str, ...], list[Attempts]](list)
-        for job in sorted((self.started[number] for number in failed), key=lambda job: job.name):
+        # An executor may refuse a job before it has logged its start.
+        jobs = [self.started.get(number) or Attempts("", f"job {number}") for number in failed]
+        for job in sorted(jobs, key=lambda job: job.name):
             # A retry with more memory may fail for another reason than the first attempt.
             groups[(*dict.fromkeys(job.reasons),)].append(job)
         lines = ["1 job failed:" if len(failed) == 1 else f"{len(failed)} jobs failed:"]

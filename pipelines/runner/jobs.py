@@ -33,7 +33,7 @@ from pipelines.runner.machine import DEFAULT_TMP
 
 COMMAND_FAILED = "the command ended with exit code"
 STANDALONE, PROCESSES = "--standalone", "--nproc-per-node"  # torchrun's options for one node.
-WORKERS = "PIPELINE_NUM_WORKERS"
+WORKERS, CLUSTER_JOB = "PIPELINE_NUM_WORKERS", "PIPELINE_CLUSTER_JOB"
 # Longer commands, such as those that list hundreds of shards, get their arguments from a file.
 MAX_COMMAND_LENGTH = 8000
 # Loader workers put a socket 32 bytes below TMPDIR, and macOS limits its path to 103 bytes.
@@ -52,7 +52,9 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
         num_processes = int(words[words.index(PROCESSES) + 1]) if PROCESSES in words else 1
         num_threads = int(variables.get("OMP_NUM_THREADS", 1))
         variables[WORKERS] = str(spare_cores(job["threads"], num_processes, num_threads))
-    if "SLURM_JOB_ID" in os.environ and not requests_gpu(job["resources"]):
+    if (CLUSTER_JOB in variables or "SLURM_JOB_ID" in os.environ) and not requests_gpu(
+        job["resources"]
+    ):
         # The node of a job that asked for no GPU may have none.
         variables["PIPELINE_DEVICE"] = variables["PIPELINE_DEVICE"].replace("cuda", "auto")
     if folder := job["resources"].get("tmpdir"):
@@ -147,7 +149,7 @@ def on_all_nodes(words: Sequence[str], num_nodes: int, num_threads: int) -> list
 
 
 def requests_gpu(resources: Mapping[str, Any]) -> bool:
-    """Return whether the Slurm plugin submits a job with these resources as a GPU job."""
+    """Return whether our profiles submit a job with these resources as a GPU job."""
     return bool(resources.get("gpu")) or "gpu" in str(resources.get("gres"))
 
 

@@ -16,6 +16,7 @@ from pipelines.costs.hardware import spare_cores
 from pipelines.costs.loader_workers import MAX_WORKERS
 from pipelines.io.atomic import atomic_path
 from pipelines.io.errors import ConfigError, check_one_of
+from pipelines.io.system import command_line
 from pipelines.plan.job import Snakemake, Wildcards
 from pipelines.plan.stage import scratch_file
 from pipelines.runner.jobs import COMMAND_FAILED, requests_gpu
@@ -115,7 +116,9 @@ def read_partitions(
     lines = ask("sinfo", "--noheader", "--exact", "--format=%P|%a|%l|%c|%m|%G", *options) or ""
     for marked, state, limit, cpus, memory, gres in re.findall(_NODES, lines):
         name = marked.removesuffix("*")
-        num_gpus = sum(map(int, re.findall(r"\bgpu:(?:[^:,(]+:)*(\d+)", gres)))
+        # Counting MIG slices as GPUs would leave every training of the partition a slice's cores.
+        whole_gpus = re.sub(r"\bgpu:[^:,(]*\dg\.\d+gb[^:,(]*:\d+", "", gres)
+        num_gpus = sum(map(int, re.findall(r"\bgpu:(?:[^:,(]+:)*(\d+)", whole_gpus)))
         reservation = reserved.get((name, int(cpus)), Reserved())
         sizes = _usable_sizes(int(cpus), int(memory), num_gpus, reservation)
         max_cores = int(cpus) - reservation.num_cpus if num_gpus else 0
@@ -240,7 +243,7 @@ class Cluster:
 
     def _max_minutes(self, rule: str, has_gpu: bool) -> float:
         limits = [partition.max_minutes for partition in self._partitions_of(rule, has_gpu)]
-        return min(limits, default=math.inf)
+        return min(limits, default=self._compute["scheduler"]["max_minutes"] or math.inf)
 
     def is_at_partition_limit(self, job: Snakemake) -> bool:
         """Return whether a job's time limit is that of its partition, and not the user's choice."""
@@ -382,11 +385,36 @@ class Cluster:
         if not self._gpu_choices:
             return "no other has any, so add --config set=compute.device=cpu"
         if is_named:
-            return "remove the resource slurm_partition, and set compute.slurm_partition instead"
+            return (
+                "remove the resource slurm_partition, and set compute.slurm_partition instead. If "
+                "it is a default of your site's profile, set compute.gpu_resources to "
+                f"{{slurm_partition: {self._gpu or self._gpu_choices[0]}}}"
+            )
         return (
             f"choose one of {', '.join(self._gpu_choices)} with --config "
             "set=compute.slurm_gpu_partition=NAME, or with that key in config.yaml"
         )
+
+
+def describe_site_defaults(workflow: Snakemake) -> str:
+    """Return a warning if default resources replace every rule's cores or memory, or else ""."""
+    defaults = getattr(workflow.resource_settings.default_resources, "args", ())
+    replacing = [
+        item for item in defaults if item.startswith(("cpus_per_task=", "mem_mb_per_cpu="))
+    ]
+    if not replacing:
+        return ""
+    # Snakemake's own defaults, which it adds again, are expressions.
+    kept = [
+        item
+        for item in defaults
+        if item not in replacing and not re.search(r"input\.|system_tmpdir", item)
+    ]
+    return (
+        f"The default resources {' and '.join(replacing)} replace the cores or memory that each "
+        f"job needs, also on a retry. To drop them, end the command with --default-resources "
+        f"{command_line(kept or ['runtime=60'])}"
+    )
 
 
 def check_nodes(jobs: Iterable[Snakemake], is_local: bool) -> None:

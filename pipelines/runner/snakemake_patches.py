@@ -48,7 +48,7 @@ def replace_shell(rule: Snakemake, run: Callable[[Snakemake, dict[str, Any]], No
 
 
 def turn_off_trigger(trigger: str, rules: Collection[Snakemake]) -> None:
-    """Turn off the rerun trigger `code` or `input` for some rules.
+    """Turn off the rerun trigger `code`, `input` or `software_stack` for some rules.
 
     Snakemake's --rerun-triggers applies to all rules, and an importing workflow has its own.
     """

@@ -37,17 +37,18 @@ from pipelines.plan.own_tables import PAGES, check_request
 from pipelines.plan.plan import Plan
 from pipelines.plan.rules import Rules, stop, stopping
 from pipelines.plan.stage import FORMER_NAMES
-from pipelines.runner import legacy, legacy_recipes, metadata, reuse
+from pipelines.runner import legacy, legacy_recipes, metadata, reuse, schedulers
 from pipelines.runner import snakemake_patches as patches
 from pipelines.runner.configuration import Configuration, is_started_by_run
-from pipelines.runner.cores import PREPROCESSING, Cores
+from pipelines.runner.cores import JOB_CORES, PREPROCESSING, Cores
 from pipelines.runner.data_checks import check_data
+from pipelines.runner.deployment import check_deployment, conda_recipe, uses_conda
 from pipelines.runner.explanations import explain, show_results, suggest_artifacts
 from pipelines.runner.failures import Failures
 from pipelines.runner.file_times import recording_times, restore_times
 from pipelines.runner.installation import check_commands
 from pipelines.runner.job_inputs import UNREAD_INPUTS, is_training
-from pipelines.runner.jobs import run_job, single_jobs
+from pipelines.runner.jobs import CLUSTER_JOB, run_job, single_jobs
 from pipelines.runner.long_jobs import LongJobs
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
 from pipelines.runner.output_keeper import OutputKeeper, describe_forced_links
@@ -57,7 +58,7 @@ from pipelines.runner.repeated_work import (
     describe_unfrozen_work,
     is_still_forced,
 )
-from pipelines.runner.slurm import Cluster, check_nodes, pass_on_slurm_conf
+from pipelines.runner.slurm import Cluster, check_nodes, describe_site_defaults, pass_on_slurm_conf
 from pipelines.runner.slurm_queue import Queue
 from pipelines.runner.start import hide_interrupt
 from pipelines.runner.terminal import Terminal
@@ -106,10 +107,12 @@ class SnakemakeRun:
         self._terminal: Terminal | None = None
         self._while_jobs_run = ExitStack()
         self._has_explained_edits = False
+        self._unknown_executor = ""  # The name of a cluster's plugin that may ignore `gpu`.
         self._reusing_rules: set[Snakemake] = set()
         self.cluster = Cluster(workflow, plan.settings.compute)
         self.cores = Cores(workflow, plan.settings.compute, self.cluster)
         self._long_jobs = LongJobs(plan, rules, self.cluster)
+        self.conda_recipe = conda_recipe(workflow)
         self.is_module = not workflow.modifier.is_main_snakefile()
         # Rules of an importing workflow are left as they are.
         self.earlier_rules = set(workflow.rules)
@@ -122,7 +125,11 @@ class SnakemakeRun:
         is_slurm_job = workflow.remote_exec and "SLURM_JOB_ID" in os.environ
         if is_slurm_job:
             pass_on_slurm_conf()
-        if is_slurm_job and plan.settings.compute["device"] == "auto":
+        if workflow.remote_exec:
+            self._environment[CLUSTER_JOB] = "1"
+        # The scripts of our other profiles set JOB_CORES.
+        got_its_gpus = is_slurm_job or (workflow.remote_exec and JOB_CORES in os.environ)
+        if got_its_gpus and plan.settings.compute["device"] == "auto":
             # A job that holds a GPU must not train on its few cores instead.
             self._environment["PIPELINE_DEVICE"] = "cuda"
         logging.getLogger("pipelines").parent = logger
@@ -162,6 +169,7 @@ class SnakemakeRun:
                 self._reusing_rules.add(rule)
             patches.replace_shell(rule, run)
         patches.turn_off_trigger("code", {*rules})
+        patches.turn_off_trigger("software_stack", {*rules})  # As with an upgrade of .venv.
         # An unread input or a monitor's file may come and go without changing the result.
         # The hash or the settings file of these jobs covers the list of their other inputs.
         with_optional_inputs = {rule for rule in rules if rule.params.get("monitor")}
@@ -188,6 +196,8 @@ class SnakemakeRun:
             os.environ["HF_HUB_OFFLINE"] = "1"
         else:
             check_temporary_folder()
+            if not self.is_module:
+                check_deployment(workflow)
         with explained_full_disk(), ExitStack() as stack:
             if not output.dryrun:
                 stack.enter_context(hold_for_run(self._rules.job_of))
@@ -211,18 +221,29 @@ class SnakemakeRun:
                 keeper = OutputKeeper(workflow, self._reusing_rules)
                 self._log.listeners.append(keeper)
                 self._while_jobs_run.callback(keeper.remove_duplicates)
-            if executor.name == "slurm":
-                self.cluster.connect(settings)
-                self._log.listeners.insert(0, TimeLimits(workflow))
-                self._log.listeners.append(
-                    queue := Queue(workflow, settings, self.cluster.count_workers)
-                )
-                self._while_jobs_run.enter_context(queue.watching())
+            if self.cores.is_for_cluster:
+                self._connect(executor.name, settings)
             # A module's `onstart` and `onerror` are not called, which the terminal needs.
             if output.quiet or output.verbose or not self._log.default or self.is_module:
                 self._execute_and_link(execute)
             else:
                 self._show(execute)
+
+    def _connect(self, executor: str, settings: Snakemake) -> None:
+        """Prepare for submitting jobs; `settings` are the executor's."""
+        workflow = self._workflow
+        self._log.listeners.insert(0, TimeLimits(workflow, is_slurm=executor == "slurm"))
+        if executor == "slurm":
+            self.cluster.connect(settings)
+            queue = Queue(workflow, settings, self.cluster.count_workers)
+            self._log.listeners.append(queue)
+            self._while_jobs_run.enter_context(queue.watching())
+            if warning := describe_site_defaults(workflow):
+                logger.warning(warning)
+        elif schedulers.is_our_profile(settings):
+            schedulers.connect(settings, self._plan.settings.compute)
+        else:
+            self._unknown_executor = executor
 
     def _execute_and_link(self, execute: Callable[[], None]) -> None:
         workflow = self._workflow
@@ -302,13 +323,15 @@ class SnakemakeRun:
             check_outputs(waiting)
         self.cluster.check_gpus(waiting)
         self.cores.warn_of_limit(waiting)
+        if name := self._unknown_executor:
+            schedulers.warn_of_unknown_executor(name, waiting, self._plan.settings.compute)
         if self.cores.is_for_cluster:
             self._long_jobs.check(waiting)
         if not self._workflow.touch:
             check_data(self._plan, self._waiting_jobs())
             check_nodes(waiting, self._workflow.local_exec)
             self._check_networks()
-        if self._workflow.local_exec and not self._workflow.deployment_settings.deployment_method:
+        if self._workflow.local_exec and not uses_conda(self._workflow):
             commands = {job.rule: job for job in waiting if job.is_shell}.values()
             check_commands(re.findall(r"pipelines[\w.]+", " ".join(j.shellcmd for j in commands)))
             self._while_jobs_run.enter_context(shared_imports.serving(self._environment))
@@ -325,8 +348,8 @@ class SnakemakeRun:
     def _check_networks(self) -> None:
         """Stop if the GPU is unusable or too small, or if a user's code or checkpoint is wrong."""
         plan, jobs, is_local = self._plan, self._waiting_jobs(), self._workflow.local_exec
-        # The jobs' conda environment or container may have other packages.
-        has_our_packages = not self._workflow.deployment_settings.deployment_method
+        # The jobs' conda environment may have other packages.
+        has_our_packages = not uses_conda(self._workflow)
         compute, is_here = plan.settings.compute, is_local and has_our_packages
         device = choose_device(jobs, compute, self._environment, is_here)
         self._environment["PIPELINE_DEVICE"] = device
@@ -342,7 +365,7 @@ class SnakemakeRun:
     def _try_code(self, jobs: dict[Job, Demand], budget_gb: float | None) -> None:
         """Try a user's code on the jobs' GPU if that is here and was checked, else on the CPU."""
         workflow, compute = self._workflow, self._plan.settings.compute
-        if workflow.deployment_settings.deployment_method:
+        if uses_conda(workflow):
             return
         may_get_gpu = self.cores.num_gpus > 0 or self.cores.is_for_cluster_gpus()
         is_on_gpu = self.cores.num_gpus > 0 and not workflow.dryrun

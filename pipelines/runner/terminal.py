@@ -347,7 +347,8 @@ class Terminal(logging.Handler):
     def _is_relevant(record: logging.LogRecord) -> bool:
         """Accept this package's messages, and warnings or errors not reported elsewhere."""
         if record.levelno < logging.WARNING:
-            return record.name.startswith("pipelines.")
+            is_slow = str(record.msg).startswith("Creating conda environment")  # It takes minutes.
+            return is_slow or record.name.startswith("pipelines.")
         return not str(record.msg).startswith(REDUNDANT_MESSAGES)
 
     def _plan(self, fields: Fields) -> None:

@@ -1,4 +1,4 @@
-"""Continue a training that Slurm has stopped at its time limit, if it has made progress."""
+"""Continue a training that a scheduler has stopped at its time limit, if it has made progress."""
 
 import logging
 import re
@@ -10,6 +10,7 @@ from pipelines.plan.job import Snakemake
 
 # How the Slurm plugin reports a job that has reached its time limit.
 TIMEOUT = "SLURM status is: 'TIMEOUT'"
+_CRASH = re.compile(r"^(\d\d:\d\d:\d\d ERROR |Traceback )", re.MULTILINE)
 
 
 class TimeLimits(logging.Handler):
@@ -18,28 +19,32 @@ class TimeLimits(logging.Handler):
     Snakemake then submits the job again, which also works where Slurm does not requeue jobs.
     """
 
-    def __init__(self, workflow: Snakemake) -> None:
+    def __init__(self, workflow: Snakemake, is_slurm: bool = True) -> None:
         super().__init__()
-        self._workflow = workflow
+        self._workflow, self._is_slurm = workflow, is_slurm
         self._steps: dict[int, int] = {}  # The step of each job's checkpoint at its last timeout.
 
     def emit(self, record: logging.LogRecord) -> None:
         fields = vars(record)
-        if fields.get("event") != "job_error" or TIMEOUT not in (fields.get("rule_msg") or ""):
+        if fields.get("event") != "job_error":
+            return
+        if self._is_slurm and TIMEOUT not in (fields.get("rule_msg") or ""):
             return
         for job in [*self._workflow.scheduler.running]:
             if job.jobid != fields["jobid"] or not job.log:
                 continue
-            step = _checkpoint_step(Path(job.log[0]))
+            text = _read(Path(job.log[0]))
+            # The other executors don't tell why a job has ended. A killed one logs no error.
+            if not self._is_slurm and _CRASH.search(text):
+                continue
+            step = max(map(int, re.findall(rf"{CHECKPOINT_SAVED} (\d+)", text)), default=0)
             if step > self._steps.get(job.jobid, 0):
                 # The other handlers don't report a record with `continues_after` as a failure.
                 self._steps[job.jobid] = fields["continues_after"] = step
                 job.attempt -= 1  # The scheduler adds 1 after this message.
 
 
-def _checkpoint_step(log: Path) -> int:
-    """Return the step of the last checkpoint that an attempt has logged, or 0."""
+def _read(log: Path) -> str:
     with suppress(OSError):
-        steps = re.findall(rf"{CHECKPOINT_SAVED} (\d+)", log.read_text("utf-8", errors="replace"))
-        return max(map(int, steps), default=0)
-    return 0
+        return log.read_text("utf-8", errors="replace")
+    return ""

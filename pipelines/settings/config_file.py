@@ -143,6 +143,22 @@ class LimitsConfig(Config):
     max_skipped_fraction: Share = MAX_SKIPPED_FRACTION
 
 
+class SchedulerConfig(Config):
+    """Your site's names, for the profiles pbs, sge, lsf and htcondor. "" means its default."""
+
+    queue: str | int = ""  # Queue of the jobs without a GPU. HTCondor has none.
+    gpu_queue: str | int = ""  # Queue of the jobs with a GPU; "" means `queue`.
+    project: str | int = ""  # Project or account to charge; in HTCondor, the accounting group.
+    max_minutes: Count | None = (
+        None  # The queues' time limit, to which longer requests are lowered.
+    )
+    options: str = ""  # Further options of the submit command, quoted as in a shell.
+    gpu_options: str = ""  # The same, added for the jobs with a GPU.
+    parallel_environment: str = "smp"  # Grid Engine's name for several cores of one node.
+    memory_resource: str = "mem_free"  # Grid Engine's name for the memory per core.
+    gpu_resource: str = "gpu"  # Grid Engine's name for the GPUs of a job.
+
+
 class ComputeConfig(Config):
     """Compute resources. Changing them reruns no finished job."""
 
@@ -165,7 +181,7 @@ class ComputeConfig(Config):
     # Memory that each process may use on its device, in 10^9 bytes; null means the GPU's memory,
     # and no limit on a CPU. docs/gpu.md explains how jobs keep to it.
     device_memory_gb: Positive | None = None
-    # Jobs that share one GPU when running without Slurm; 2 suits small jobs.
+    # Jobs that share one GPU when running without a cluster; 2 suits small jobs.
     jobs_per_gpu: Count = 1
     # Slurm partition of the jobs without a GPU; "" means the cluster's default.
     slurm_partition: str | int = ""
@@ -176,6 +192,7 @@ class ComputeConfig(Config):
     # Further resources of the jobs with a GPU, such as `gpu_model`, `qos`, `constraint` or another
     # `slurm_account`.
     gpu_resources: dict[str, str | int] = {}
+    scheduler: SchedulerConfig = SchedulerConfig()
     # Interval between training checkpoints; null means 60 on a CPU, and 600 on a GPU, which waits
     # while they are written.
     checkpoint_seconds: Positive | None = None

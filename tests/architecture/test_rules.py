@@ -120,6 +120,7 @@ def test_only_the_documented_modules_modify_a_job_or_a_record():
         "reuse",
         "jobs",
         "slurm",
+        "cores",
     }
 
 

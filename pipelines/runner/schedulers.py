@@ -1,0 +1,46 @@
+"""Clusters other than Slurm. Each scheduler's own logic is a script in workflow/schedulers/."""
+
+import logging
+import os
+import shutil
+from collections.abc import Iterable
+
+from pipelines.io.errors import ConfigError
+from pipelines.io.provenance import project_folder
+from pipelines.plan.job import Snakemake
+from pipelines.runner.jobs import requests_gpu
+from pipelines.settings.sections import Section
+
+# By this variable, the submit commands of our profiles find their scripts.
+FOLDER_VARIABLE = "PIPELINE_SCHEDULERS"
+SUBMIT = " submit {name} {threads} {resources.mem_mb} {resources.runtime} {resources.gpu}"
+
+log = logging.getLogger(__name__)
+
+
+def is_our_profile(settings: Snakemake) -> bool:
+    """Return whether an executor's settings are those of a profile such as sge, or of a copy."""
+    return SUBMIT in (getattr(settings, "submit_cmd", None) or "")
+
+
+def connect(settings: Snakemake, compute: Section) -> None:
+    """Give the scripts the site's names. Raise a ConfigError unless they can submit these jobs."""
+    if not shutil.which(settings.cancel_cmd or "sh"):
+        raise ConfigError(
+            f"found no {settings.cancel_cmd}; run this on a login node of that scheduler, or with "
+            "another --workflow-profile"
+        )
+    if compute["num_nodes"] > 1:
+        raise ConfigError("compute.num_nodes: expected 1, since several nodes need Slurm")
+    os.environ[FOLDER_VARIABLE] = str(project_folder() / "workflow/schedulers")
+    for key, value in compute["scheduler"].items():
+        os.environ[f"PIPELINE_SCHEDULER_{key.upper()}"] = str(value)
+
+
+def warn_of_unknown_executor(name: str, jobs: Iterable[Snakemake], compute: Section) -> None:
+    if compute["device"] == "auto" and any(requests_gpu(job.resources) for job in jobs):
+        log.warning(
+            f"The executor {name} may not ask for GPUs, and a job without one then runs on the "
+            "CPU, many times slower. Use --workflow-profile slurm, pbs, sge, lsf or htcondor. Or "
+            "add --config compute.device=cuda to make such a job fail, or =cpu to accept it."
+        )

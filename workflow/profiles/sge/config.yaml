@@ -1,0 +1,19 @@
+# snakemake --workflow-profile workflow/profiles/sge results/ucf101_table5.csv
+# Your site's names are `compute.scheduler` in your configuration; see docs/cluster.md.
+# The workflow sets PIPELINE_SCHEDULERS to the folder workflow/schedulers.
+executor: cluster-generic
+cluster-generic-submit-cmd: >-
+  sh "$PIPELINE_SCHEDULERS/sge.sh" submit {name} {threads} {resources.mem_mb} {resources.runtime} {resources.gpu}
+cluster-generic-status-cmd: sh "$PIPELINE_SCHEDULERS/sge.sh" status
+cluster-generic-cancel-cmd: qdel
+default-resources: {gpu: 0, runtime: 60}
+jobs: 200
+retries: 2
+rerun-incomplete: true
+keep-going: true
+nolock: true
+rerun-triggers: [mtime, params, input, software-env]
+scheduler: greedy
+show-failed-logs: true
+max-checksum-file-size: 10MB
+latency-wait: 60

@@ -67,14 +67,14 @@ def _images(
     if edges := args.edges:
         return (encode(values, edges.kind)[0] for values in checked_maps(frames, edges, flow))
     if flow:
-        return _frames_with_flow(frames, flow, args.images.bound_px)
+        return _frames_with_flow(frames, flow, args.images)
     return frames
 
 
 def _frames_with_flow(
-    frames: Iterable[FrameArray], flow: FlowStream, bound_px: float
+    frames: Iterable[FrameArray], flow: FlowStream, config: ImagesConfig
 ) -> Iterator[Row]:
-    """Yield each frame, followed by the two images of its flow."""
+    """Yield each frame, followed by its flow: two images, or float32 (H, W, 2)."""
     waiting = deque[FrameArray]()  # RAFT reads a batch ahead.
 
     def queued() -> Iterator[FrameArray]:
@@ -84,7 +84,10 @@ def _frames_with_flow(
 
     for field in flow(queued()):
         yield waiting.popleft()
-        yield from to_codes(field, bound_px)
+        if config.float_format:
+            yield field.transpose(1, 2, 0)
+        else:
+            yield from to_codes(field, config.bound_px)
     yield from waiting
 
 

@@ -9,7 +9,7 @@ import logging
 import os
 import re
 import zlib
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -20,13 +20,15 @@ import msgspec
 from pipelines.artifacts.image_store import PREFIXES, ImageSeries, ImageStore
 from pipelines.io.atomic import rename, write_bytes
 from pipelines.io.errors import ConfigError, listed
-from pipelines.io.file_identity import digest_of
+from pipelines.io.file_identity import digest_if_present, digest_of
 from pipelines.io.progress import counted
 from pipelines.io.written_files import RECORDS, origin_of, write_files
 
 log = logging.getLogger(__name__)
 
-LISTS = {"img": "rgb_list.txt", "flow_x": "flow_list.txt", "edges": "edges_list.txt"}  # by prefix
+# By prefix.
+LISTS = {"img": "rgb_list.txt", "flow_x": "flow_list.txt", "edges": "edges_list.txt"}
+LISTS["flow"] = "float_flow_list.txt"
 OWNER = "videos.txt"  # The name of the dataset, and its folder relative to the images.
 PARTIAL = ".partial-image"
 
@@ -51,7 +53,7 @@ class ImageFolder:
         for path in self.lists.values():
             if path.exists() and origin_of(path) is None:
                 raise _not_ours(path)
-        pattern = re.compile(rf"({'|'.join(self._prefixes)})_\d{{5,}}\.(jpg|png)")
+        pattern = re.compile(rf"({'|'.join(self._prefixes)})_\d{{5,}}\.(jpg|png|flo|npy)")
         for video in map(unquote, videos):
             folder = self._path / video
             if folder.is_file():
@@ -78,21 +80,25 @@ class ImageFolder:
                 f"{dataset}.yaml, and delete {self._records / OWNER}"
             )
 
-    def update(self, store: ImageStore) -> None:
+    def update(self, store: ImageStore, keeps_other_videos: bool = False) -> None:
         """Write the missing images and the lists, and remove the outdated images."""
         self.claim(key.partition("/")[2] for key in store.index)
         # An id escapes commas and percent signs, which a folder keeps.
         video_ids = {unquote(key.partition("/")[2]): key for key in sorted(store.index)}
         for path in self.lists.values():
             path.unlink(missing_ok=True)
-        self._remove_other_videos(video_ids)
-        lines = {prefix: list[str]() for prefix in self._prefixes}
+        counts = {prefix: dict[str, int]() for prefix in self._prefixes}
+        for prefix in self._prefixes:
+            for path in self._other_records(prefix, video_ids):
+                record = _read_record(path)
+                if keeps_other_videos:
+                    counts[prefix][record.video] = len(record.series.checksums)
+                else:
+                    self._remove_video(path, record)
         for video, video_id in counted(video_ids.items(), len(video_ids), "unpack images"):
             for prefix in self._prefixes:
-                count = self._write_series(store, video_id, video, prefix)
-                if not _has_space(video):
-                    lines[prefix].append(f"{video} {count}\n")
-        write_files({path: "".join(lines[prefix]).encode() for prefix, path in self.lists.items()})
+                counts[prefix][video] = self._write_series(store, video_id, video, prefix)
+        write_files({path: _format_list(counts[prefix]) for prefix, path in self.lists.items()})
         for path in sorted({self._path / name for name in LISTS.values()} - {*self.lists.values()}):
             if self._has_removed_images and path.exists():
                 log.warning(f"Extract the images in {path} again too, unless you just have")
@@ -110,6 +116,7 @@ class ImageFolder:
         if record != former:
             if former:
                 self._remove_images(former)
+            self._remove_preview(video, prefix)  # It may show flow in another format.
             for name, _ in record.series.files():
                 if (folder / name).exists():
                     raise _not_ours(folder / name)
@@ -122,20 +129,44 @@ class ImageFolder:
                 rename(folder / PARTIAL, folder / name)
         return len(record.series.checksums)
 
-    def _remove_other_videos(self, videos: Collection[str]) -> None:
-        for prefix in self._prefixes:
-            current = {self._record_path(video, prefix) for video in videos}
-            for path in {*(self._records / prefix).glob("[!.]*.json")} - current:
-                record = _read_record(path)
-                self._remove_images(record)
-                path.unlink()
-                with suppress(OSError):  # A folder has other files.
-                    for folder in (Path(record.video), *Path(record.video).parents[:-1]):
-                        (self._path / folder).rmdir()
+    def add_preview(self, video: str, write: Callable[[Path], None]) -> None:
+        """Let `write` make a video's preview, unless it exists. It goes with its images."""
+        path, record = self._preview_paths(video, self._prefixes[-1])
+        if not path.exists():
+            write_bytes(record, b"")  # Its content is not known yet.
+            write(path)
+        elif not record.exists():
+            raise _not_ours(path)
+        if not record.read_bytes():
+            write_bytes(record, digest_if_present(path).encode())
+
+    def _preview_paths(self, video: str, prefix: str) -> tuple[Path, Path]:
+        """Return the paths of the preview of a series, and of the record with its digest."""
+        name = f"{prefix.partition('_')[0]}.preview.mp4"
+        return self._path / video / name, self._record_path(video, name)
+
+    def _other_records(self, prefix: str, videos: Collection[str]) -> set[Path]:
+        current = {self._record_path(video, prefix) for video in videos}
+        return {*(self._records / prefix).glob("[!.]*.json")} - current
+
+    def _remove_video(self, record_path: Path, record: _Record) -> None:
+        self._remove_images(record)
+        record_path.unlink()
+        with suppress(OSError):  # A folder has other files.
+            for folder in (Path(record.video), *Path(record.video).parents[:-1]):
+                (self._path / folder).rmdir()
+
+    def _remove_preview(self, video: str, prefix: str) -> None:
+        path, record = self._preview_paths(video, prefix)
+        if record.exists():
+            if record.read_text("utf-8") in ("", digest_if_present(path)):
+                path.unlink(missing_ok=True)
+            record.unlink()
 
     def _remove_images(self, record: _Record) -> None:
         self._has_removed_images = True
         folder = self._path / record.video
+        self._remove_preview(record.video, record.series.prefix)
         (folder / PARTIAL).unlink(missing_ok=True)
         for name, checksum in record.series.files():
             with suppress(FileNotFoundError):
@@ -151,6 +182,11 @@ def _read_record(path: Path) -> _Record:
         return msgspec.json.decode(path.read_bytes(), type=_Record)
     except msgspec.DecodeError as error:
         raise ConfigError(f"{path} is damaged ({error}); choose another folder (-o)") from error
+
+
+def _format_list(counts: dict[str, int]) -> bytes:
+    videos = (video for video in sorted(counts) if not _has_space(video))
+    return "".join(f"{video} {counts[video]}\n" for video in videos).encode()
 
 
 def _has_space(video: str) -> bool:

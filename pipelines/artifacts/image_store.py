@@ -1,5 +1,6 @@
-"""Shards of JPEG or PNG files, which `motion extract` unpacks without compressing them again."""
+"""Shards of image or flow files, which `motion extract` unpacks without compressing them again."""
 
+import io
 import zlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -10,7 +11,7 @@ import numpy as np
 
 from pipelines.io.arrays import IntArray
 from pipelines.io.hdf5 import fixed_length_text, read_text, write_checked
-from pipelines.settings.motion import ExportFlowConfig
+from pipelines.settings.motion import ImagesConfig
 from pipelines.video.ragged_store import (
     Packet,
     PacketWriter,
@@ -26,14 +27,17 @@ PREFIXES = {
     "frame_images": ("img",),
     "flow_images": ("img", "flow_x", "flow_y"),
     "edge_images": ("edges",),
+    "float_flow": ("img", "flow"),
 }
+FLO_TAG = b"PIEH"  # Middlebury's header has this, then the width and height as int32.
 
 
 class ImagesLayout(ShardLayout):
     """Image files of frames, flow or motion maps, each video in its own shape.
 
     With flow, a video's files alternate: a frame, its rightward flow, its downward flow. The last
-    frame has no flow. Grey levels are those of [flow images](#flow-images) and [edges](#edges).
+    frame has no flow. Float flow is one .flo or .npy file instead of those two images.
+    Grey levels are those of [flow images](#flow-images) and [edges](#edges).
     """
 
     offsets: Annotated[np.int64, "videos + 1"]  # Index of each video's first file.
@@ -41,8 +45,8 @@ class ImagesLayout(ShardLayout):
     files_offsets: Annotated[np.int64, "files + 1"]  # Byte offset of each file in `files`.
     files: Annotated[np.uint8, "bytes"]  # Concatenated content of all files.
     checksums: Annotated[np.int64, "files"]  # CRC-32 of each file.
-    kind: str  # One of frame_images, flow_images and edge_images.
-    format: str  # Image format, jpg or png.
+    kind: str  # One of frame_images, flow_images, edge_images and float_flow.
+    format: str  # Image format, jpg or png. For float_flow, a space and flo or npy follow.
     first_frame: int  # Index of the first frame with an image.
 
 
@@ -65,14 +69,15 @@ class ImageShardWriter(ShardWriter):
         self,
         path: Path,
         kind: str,
-        config: ExportFlowConfig,
+        config: ImagesConfig,
         first_frame: int,
         stamp: Mapping[str, str],
     ) -> None:
         super().__init__(path, ImageStore, stamp, (0, 0))
+        formats = " ".join(filter(None, [config.format, config.float_format]))
         self._target.attrs.update(
-            kind=fixed_length_text(kind),
-            format=fixed_length_text(config.format),
+            kind=fixed_length_text("float_flow" if config.float_format else kind),
+            format=fixed_length_text(formats),
             first_frame=first_frame,
         )
         self._config = config
@@ -81,7 +86,7 @@ class ImageShardWriter(ShardWriter):
         self._checksums: list[int] = []
 
     def add(self, video_id: str, fps: float, images: Iterable[Row]) -> None:
-        """Append a video's RGB or greyscale images. If `images` raises, the video is not added."""
+        """Append a video's images, and float flow (H, W, 2). If `images` raises, none is added."""
         checksums: list[int] = []
         size: tuple[int, ...] = ()
 
@@ -99,6 +104,14 @@ class ImageShardWriter(ShardWriter):
 
     def _compress(self, image: Row) -> Packet:
         config = self._config
+        if image.dtype == np.float32:
+            file = io.BytesIO()
+            if config.float_format == "npy":
+                np.save(file, np.ascontiguousarray(image))
+            else:
+                size = np.array(image.shape[1::-1], "<i4")
+                file.write(FLO_TAG + size.tobytes() + image.astype("<f4").tobytes())
+            return np.frombuffer(file.getvalue(), np.uint8)
         options = [cv2.IMWRITE_JPEG_QUALITY, config.jpeg_quality] if config.format == "jpg" else []
         if image.ndim == 3:
             image = cv2.cvtColor(image, cv2.COLOR_RGB2BGR)
@@ -124,7 +137,8 @@ class ImageStore(ShardReader):
         with self.damage(0):
             attributes = self.dataset(0, "file").attrs
             self.kind = str(read_text(attributes["kind"]))
-            self.format = str(read_text(attributes["format"]))
+            formats = str(read_text(attributes["format"]))
+            self.format, _, self.float_format = formats.partition(" ")
             self.first_frame = int(attributes["first_frame"])
         self.prefixes = PREFIXES[self.kind]
 
@@ -132,7 +146,8 @@ class ImageStore(ShardReader):
         shard, first, count = self.locate(video_id)
         checksums = self.stored(shard, "checksums", first, first + count)
         of_prefix = checksums[self.prefixes.index(prefix) :: len(self.prefixes)]
-        return ImageSeries(prefix, self.first_frame + 1, self.format, of_prefix.tolist())
+        extension = self.float_format if prefix == "flow" else self.format
+        return ImageSeries(prefix, self.first_frame + 1, extension, of_prefix.tolist())
 
     def read_file(self, video_id: str, prefix: str, index: int) -> bytes:
         """Return the content of a series' file; `index` counts from 0."""
@@ -143,6 +158,19 @@ class ImageStore(ShardReader):
         images = self.rows(video_id, [self._row(prefix, index) for index in indices.tolist()])
         channels = (3,) if prefix == "img" else ()
         return np.array(images, np.uint8).reshape(-1, *self.sizes[video_id], *channels)
+
+    def read_motion(self, video_id: str, indices: IntArray) -> Row:
+        """Return flow or edges, (T, C, H, W): grey levels, or float flow in px."""
+        if not self.float_format:
+            prefixes = [prefix for prefix in self.prefixes if prefix != "img"]
+            return np.stack([self.read(video_id, prefix, indices) for prefix in prefixes], axis=1)
+        height, width = self.sizes[video_id]
+        flow = np.empty((len(indices), 2, height, width), np.float32)
+        for field, index in zip(flow, indices.tolist(), strict=True):
+            # Both formats end with the values, in the same order.
+            values = self.read_file(video_id, "flow", index)[-field.nbytes :]
+            field[:] = np.frombuffer(values, "<f4").reshape(height, width, 2).transpose(2, 0, 1)
+        return flow
 
     def _row(self, prefix: str, index: int) -> int:
         return index * len(self.prefixes) + self.prefixes.index(prefix)

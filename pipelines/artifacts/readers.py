@@ -89,13 +89,12 @@ class _Images(Artifact):
         store, indices = self._store, self._first_and_last(video_id)[0][rows]
         if store.kind == "frame_images":
             return store.read(video_id, "img", indices)
-        prefixes = [prefix for prefix in store.prefixes if prefix != "img"]
-        return np.stack([store.read(video_id, prefix, indices) for prefix in prefixes], axis=1)
+        return store.read_motion(video_id, indices)
 
     def _first_and_last(self, video_id: str) -> tuple[IntArray, IntArray]:
         store = self._store
         first = np.arange(store.index[video_id].num_rows // len(store.prefixes))
-        frame_gap = 1 if store.kind == "flow_images" else store.first_frame
+        frame_gap = 1 if store.kind in ("flow_images", "float_flow") else store.first_frame
         return first, first + frame_gap
 
 

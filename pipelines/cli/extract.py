@@ -1,28 +1,34 @@
-"""`motion extract`: request one artifact of a folder of videos, and write it for other programs."""
+"""`motion extract`: request one artifact of some videos, and write it for other programs."""
 
 import argparse
 import logging
 import sys
-from collections.abc import Mapping, Sequence, Sized
+from collections.abc import Sequence, Sized
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
+from typing import TYPE_CHECKING
 from urllib.parse import unquote
 
 from pipelines.cli.arguments import add_cores, print_line
-from pipelines.cli.train import check_folders
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.system import run_in_foreground
 from pipelines.io.threads import num_processors
 from pipelines.io.written_files import check_output
 from pipelines.runner import launch
-from pipelines.settings.motion import FLOW_METHODS
+from pipelines.settings.motion import FLOW_METHODS, ImagesConfig
 from pipelines.settings.sections import Section
 from pipelines.settings.values import MIN_SIDE_PX
+
+if TYPE_CHECKING:
+    from pipelines.artifacts.image_folder import ImageFolder
+    from pipelines.artifacts.image_store import ImageStore
+    from pipelines.cli.extract_inputs import Videos
 
 log = logging.getLogger(__name__)
 
 IMAGES = {"frames": "frame_images", "flow": "flow_images", "edges": "edge_images"}
-METHOD_KEYS = {"flow": "motion.flow.source", "edges": "motion.edges.flow"}
+FLOAT_FORMATS = ("flo", "npy")
 
 
 def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
@@ -31,7 +37,13 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
     parser.add_argument(
         "kind", choices=[*IMAGES, "fisher"], metavar="KIND", help="frames, flow, edges or fisher"
     )
-    parser.add_argument("folder", type=Path, metavar="FOLDER", help="videos, in any subfolder")
+    parser.add_argument(
+        "inputs",
+        type=Path,
+        nargs="+",
+        metavar="VIDEOS",
+        help="a folder of videos, in any subfolder; or video files and folders of numbered frames",
+    )
     parser.add_argument(
         "-o",
         "--out",
@@ -50,6 +62,16 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
         "--method",
         choices=[*FLOW_METHODS],
         help="for flow and edges, the optical flow (default: that of the last run, or else tvl1)",
+    )
+    parser.add_argument(
+        "--format",
+        choices=["jpg", "png", *FLOAT_FORMATS],
+        help="the files; flo and npy are float32 flow (default: that of the last run, or else jpg)",
+    )
+    parser.add_argument(
+        "--preview",
+        action="store_true",
+        help="for flow and edges, add a small video of each input that shows them",
     )
     parser.add_argument(
         "--fit-on",
@@ -71,74 +93,118 @@ def _size(text: str) -> int | str:
 
 
 def _extract(args: argparse.Namespace) -> None:
+    from pipelines.cli.extract_inputs import find_videos
+
     _check_options(args)
-    check_folders(args.folder, args.fit_on)
-    for folder in filter(None, [args.folder, args.fit_on]):
+    videos = find_videos(args.inputs)
+    for folder in filter(None, [*args.inputs, args.fit_on]):
         _check_outside(folder, args.out)
     if args.kind == "fisher":
-        _extract_fisher(args)
+        _extract_fisher(args, videos)
     else:
-        _extract_images(args)
+        _extract_images(args, videos)
 
 
 def _check_options(args: argparse.Namespace) -> None:
-    if args.method and args.kind not in METHOD_KEYS:
-        raise ConfigError(f"--method is for flow and edges, not for {args.kind}; omit it")
+    for name in ("method", "preview"):
+        if getattr(args, name) and args.kind not in ("flow", "edges"):
+            raise ConfigError(f"--{name} is for flow and edges, not for {args.kind}; omit it")
+    if args.preview and not args.out:
+        raise ConfigError("--preview needs a folder to write to; add -o")
+    if args.format in FLOAT_FORMATS and args.kind != "flow":
+        raise ConfigError(f"--format {args.format} is for flow, not for {args.kind}; omit it")
     if args.kind != "fisher":
         if args.fit_on:
             raise ConfigError(f"--fit-on is for fisher, not for {args.kind}; omit it")
-    elif args.size:
+    elif args.size or args.format:
         raise ConfigError(
-            "--size is for images, not for fisher; omit it. To track at a smaller size, set "
-            "trajectories.max_height_px in the settings file"
+            "--size and --format are for images, not for fisher; omit them. To track at a smaller "
+            "size, set trajectories.max_height_px in the settings file"
         )
     elif args.out and args.out.suffix not in (".csv", ".parquet"):
         raise ConfigError(f"-o: expected a name ending in .csv or .parquet, found {args.out}")
 
 
 def _check_outside(videos: Path, out: Path | None) -> None:
-    """Raise a ConfigError if anything would be written among the videos."""
-    if Path.cwd().resolve().is_relative_to(videos.resolve()):
-        raise ConfigError(
-            f"{videos}: expected the videos outside the working folder or in a subfolder, since "
-            "results/ is written here; run the command from another folder"
-        )
-    if out and out.resolve().is_relative_to(videos.resolve()):
+    """Raise a ConfigError if `out` is among the videos. In the working folder, it can't but be."""
+    from pipelines.cli.extract_inputs import holds_working_folder
+
+    if out and out.resolve().is_relative_to(videos.resolve()) and not holds_working_folder(videos):
         raise ConfigError(f"-o: expected a path outside the videos in {videos}, found {out}")
 
 
-def _extract_images(args: argparse.Namespace) -> None:
+def _extract_images(args: argparse.Namespace, videos: "Videos") -> None:
     from pipelines.artifacts.image_folder import ImageFolder
     from pipelines.artifacts.image_store import ImageStore
     from pipelines.artifacts.index_artifact import listed_files
-    from pipelines.cli.extract_settings import dataset_name, save_settings, warn_of_shallow_pyramid
+    from pipelines.cli.extract_settings import dataset_name, saved_value, warn_of_shallow_pyramid
 
-    files, name, kind = _video_files(args.folder), dataset_name(args.folder), IMAGES[args.kind]
-    out = ImageFolder(args.out, name, args.folder, kind) if args.out else None
-    if out:
-        for subfolder in {unquote(video).partition("/")[0] for video in files}:
-            _check_outside(args.folder, args.out / subfolder)
-        out.claim(files)
-    changes: Section = {"motion.images.size": args.size} if args.size else {}
-    if args.method:
-        _check_method(args.method)
-        changes[METHOD_KEYS[args.kind]] = args.method
-    settings = save_settings(name, args.folder, len(files), changes)
+    name, kind = dataset_name(videos.root, videos.is_listed), IMAGES[args.kind]
+    changes, key = _changed_settings(args), "motion.images.float_format"
+    is_float = args.kind == "flow" and changes.get(key, saved_value(name, key))
+    out = None
+    if args.out:
+        out = ImageFolder(args.out, name, videos.root, "float_flow" if is_float else kind)
+        for subfolder in {unquote(video).partition("/")[0] for video in videos.files}:
+            for path in args.inputs:
+                _check_outside(path, args.out / subfolder)
+        out.claim(videos.files)
+    settings = _save_settings(videos, changes)
     index = Path("results/artifacts", name, name, f"{kind}.parquet")
-    _make(index, [settings], files, args)
-    if args.kind in METHOD_KEYS:
+    _make(index, [settings], videos, args)
+    if args.kind != "frames":
         warn_of_shallow_pyramid(settings, args.kind)
     if out:
         store = ImageStore(listed_files(index))
         try:
-            out.update(store)
+            out.update(store, keeps_other_videos=videos.is_selection)
+            if args.preview:
+                _add_previews(out, store, videos, name)
         except OSError as error:
             raise PipelineError(
                 f"cannot write {error.filename or args.out}: {error.strerror}. Mend that and run "
                 "the same command again; finished results are kept"
             ) from error
         lists = " and ".join(path.name for path in out.lists.values())
-        print_line(f"{args.out}: images of {_count(store.index)}, listed in {lists}")
+        content = "float flow" if is_float else "images"
+        print_line(f"{args.out}: {content} of {_count(store.index)}, listed in {lists}")
+
+
+def _changed_settings(args: argparse.Namespace) -> Section:
+    from pipelines.cli.extract_settings import METHOD_KEYS
+
+    changes: Section = {"motion.images.size": args.size} if args.size else {}
+    if args.method:
+        _check_method(args.method)
+        changes[METHOD_KEYS[args.kind]] = args.method
+    if args.format in FLOAT_FORMATS:
+        changes["motion.images.float_format"] = args.format
+    elif args.format:
+        changes["motion.images.format"] = args.format
+        if args.kind == "flow":
+            changes["motion.images.float_format"] = None
+    return changes
+
+
+def _save_settings(videos: "Videos", changes: Section) -> Path:
+    from pipelines.cli.extract_settings import dataset_name, save_settings
+
+    files = sorted(videos.files.values()) if videos.is_listed else None
+    name = dataset_name(videos.root, videos.is_listed)
+    return save_settings(name, videos.root, len(videos.files), changes, files)
+
+
+def _add_previews(out: "ImageFolder", store: "ImageStore", videos: "Videos", name: str) -> None:
+    from pipelines.cli.extract_previews import Previews
+    from pipelines.cli.extract_settings import saved_value
+    from pipelines.io.progress import counted
+
+    bound_px = saved_value(name, "motion.images.bound_px", ImagesConfig().bound_px)
+    previews = Previews(store, bound_px, saved_value(name, "frames.target_fps"))
+    for video_id in counted(sorted(store.index), len(store.index), "write previews"):
+        key = video_id.partition("/")[2]
+        source = videos.root / videos.files[key]
+        out.add_preview(unquote(key), partial(previews.write, video_id, source))
 
 
 def _check_method(method: str) -> None:
@@ -150,25 +216,32 @@ def _check_method(method: str) -> None:
         )
 
 
-def _extract_fisher(args: argparse.Namespace) -> None:
+def _extract_fisher(args: argparse.Namespace, videos: "Videos") -> None:
     from pipelines.artifacts.fisher_table import is_fisher_table, write_fisher_table
     from pipelines.artifacts.index_artifact import load_artifact
-    from pipelines.cli.extract_settings import dataset_name, save_settings
+    from pipelines.cli.extract_inputs import find_videos
+    from pipelines.cli.extract_settings import dataset_name
 
     if args.out:
         check_output(args.out, is_fisher_table)
-    files, name = _video_files(args.folder), dataset_name(args.folder)
-    settings = [save_settings(name, args.folder, len(files), {})]
+    fitted = find_videos([args.fit_on]) if args.fit_on else videos
+    if args.fit_on and fitted.is_listed and videos.is_listed and fitted.root.samefile(videos.root):
+        raise ConfigError(
+            "--fit-on: expected a folder with other videos than these; move them apart"
+        )
+    settings = [_save_settings(videos, {})]
+    name = settings[0].stem
     index = Path("results/artifacts", name, name, "fisher.parquet")
-    if args.fit_on and (other := dataset_name(args.fit_on)) != name:
-        settings.insert(0, save_settings(other, args.fit_on, len(_video_files(args.fit_on)), {}))
+    if (other := dataset_name(fitted.root, fitted.is_listed)) != name:
+        settings.insert(0, _save_settings(fitted, {}))
         index = Path("results/artifacts", other, name, f"fisher-{other}.parquet")
-    _make(index, settings, files, args)
+    _make(index, settings, videos, args)
     if args.out:
-        vectors = {files[key.partition("/")[2]]: row for key, row in load_artifact(index).items()}
+        rows = load_artifact(index).items()
+        vectors = {videos.files[key.partition("/")[2]]: row for key, row in rows}
         check_output(args.out, is_fisher_table)
         write_fisher_table(args.out, vectors)
-        fitted_on = args.fit_on or args.folder
+        fitted_on = "these" if fitted.is_selection else fitted.root
         print_line(f"{args.out}: {_count(vectors)}, with the encoder fitted on {fitted_on}")
 
 
@@ -176,35 +249,31 @@ def _count(videos: Sized) -> str:
     return "1 video" if len(videos) == 1 else f"{len(videos)} videos"
 
 
-def _video_files(folder: Path) -> dict[str, str]:
-    """Return the videos' paths in a folder, by their ids without the dataset's name."""
-    from pipelines.data.listing import nameable_files, one_per_id
-    from pipelines.video.video_files import describe_ignored_files
-
-    if files := one_per_id(nameable_files(folder)[0])[0]:
-        return files
-    ignored = describe_ignored_files(folder)
-    raise ConfigError(f"{folder}: expected videos, found none{ignored and f'; {ignored}'}")
-
-
 def _make(
-    index: Path, settings: Sequence[Path], files: Mapping[str, str], args: argparse.Namespace
+    index: Path, settings: Sequence[Path], videos: "Videos", args: argparse.Namespace
 ) -> None:
     """Run the workflow, and name each video that it has left out."""
     from pipelines.video.probed_files import read_problems
-    from pipelines.video.video_files import VIDEOS, files_below, find_video_files
 
-    log.info("%s; settings: %s", _count(files), settings[0])
+    log.info("%s; settings: %s", _count(videos.files), settings[0])
     options = [index.as_posix(), "--configfile", *map(str, settings)]
     options += ["--cores", str(num_processors())] if args.cores else []
     if exit_code := run_in_foreground(launch.command(options), launch.environment()):
         sys.exit(exit_code)
     for problem in read_problems("index_artifact", index.parent / "skipped" / index.name):
-        file = files.get(problem.video_id.partition("/")[2], "")
+        file = videos.files.get(problem.video_id.partition("/")[2], "")
         log.warning("Left out: %s%s", "" if file in problem.detail else f"{file}: ", problem.detail)
-    videos = {args.folder / file.path for file in find_video_files(args.folder)}
-    for path in files_below(args.folder):
-        if path.suffix.lower() in VIDEOS.extensions and path not in videos:
-            log.warning("Left out: %s is named like a copy or preview; rename it if not", path)
+    if not videos.is_listed:
+        _warn_of_copies(videos.root)
     if not args.out:
         print_line(f'Read it with pipelines.load_artifact("{index.as_posix()}"), or add -o')
+
+
+def _warn_of_copies(folder: Path) -> None:
+    from pipelines.video.video_files import VIDEOS, files_below, find_video_files
+
+    videos = {folder / file.path for file in find_video_files(folder)}
+    for path in files_below(folder):
+        is_ours = path.name.endswith(".preview.mp4")
+        if path.suffix.lower() in VIDEOS.extensions and path not in videos and not is_ours:
+            log.warning("Left out: %s is named like a copy or preview; rename it if not", path)

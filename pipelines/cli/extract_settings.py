@@ -3,8 +3,10 @@
 import itertools
 import logging
 import math
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 import yaml
 
@@ -19,6 +21,7 @@ from pipelines.settings.values import FEW_SHARDS
 log = logging.getLogger(__name__)
 
 SUFFIX = "_extract"  # `motion train` may use the same folder, with other shards.
+METHOD_KEYS = {"flow": "motion.flow.source", "edges": "motion.edges.flow"}
 HEADER = """\
 # Settings of `motion extract`, which keeps your values, but not your comments. For other options:
 # motion make results/artifacts/{name}/{name}/flow_images.parquet --configfile {name}.yaml
@@ -30,13 +33,16 @@ MAX_SINGLE_VIDEOS, VIDEOS_PER_SHARD, MAX_SHARDS = 64, 50, 2000
 NUM_SCALES = 32
 
 
-def dataset_name(folder: Path) -> str:
-    """Return the name of a folder's settings, or a free one: a/clips and b/clips differ."""
+def dataset_name(folder: Path, is_listed: bool = False) -> str:
+    """Return the name of a folder's settings, or a free one: a/clips and b/clips differ.
+
+    A list of some videos in a folder has other settings than the whole folder.
+    """
     for path in sorted(Path().glob(f"*{SUFFIX}.yaml")):
         with suppress(ConfigError, OSError):  # It is about another folder, or explained below.
-            if _read_root(path).samefile(folder):
+            if _read_root(path).samefile(folder) and is_listed == _lists_files(path):
                 return path.stem
-    stem = plain_name(folder.resolve().name)
+    stem = plain_name(folder.resolve().name) + ("_files" if is_listed else "")
     path, numbers = Path(f"{stem}{SUFFIX}.yaml"), itertools.count(2)
     while path.exists():
         if not (root := _read_root(path)).is_dir():
@@ -57,12 +63,31 @@ def _read_root(path: Path) -> Path:
         ) from error
 
 
-def save_settings(name: str, folder: Path, num_videos: int, changes: Section) -> Path:
+def _lists_files(path: Path) -> bool:
+    return read_config_file(path)["datasets"][path.stem].get("files") is not None
+
+
+def saved_value(name: str, key: str, default: object = None) -> Any:  # noqa: ANN401
+    """Return the value that `NAME.yaml` gives a dotted key of its preset."""
+    path = Path(f"{name}.yaml")
+    value: object = read_config_file(path) if path.exists() else {}
+    for part in ("presets", name, *key.split(".")):
+        if not isinstance(value, dict) or part not in value:
+            return default
+        value = value[part]
+    return value
+
+
+def save_settings(
+    name: str, folder: Path, num_videos: int, changes: Section, files: Sequence[str] | None = None
+) -> Path:
     """Create or update `NAME.yaml`. `changes` has dotted keys of the preset."""
     path = Path(f"{name}.yaml")
     written = read_config_file(path) if path.exists() else {}
     settings = written or _initial_settings(name, folder, num_videos)
     settings = merged(settings, {"presets": {name: nested(changes)}})
+    if files is not None:
+        settings = merged(settings, {"datasets": {name: {"files": [*files]}}})
     if settings != written:
         text = yaml.safe_dump(settings, allow_unicode=True, sort_keys=False)
         write_text(path, HEADER.format(name=name) + text)
@@ -77,10 +102,8 @@ def save_settings(name: str, folder: Path, num_videos: int, changes: Section) ->
 
 def warn_of_shallow_pyramid(path: Path, kind: str) -> None:
     """Legacy (0.13): its settings keep OpenCV's pyramid, and so their flow and edge images."""
-    motion = read_config_file(path)["presets"][path.stem].get("motion") or {}
-    flow, edges = motion.get("flow") or {}, motion.get("edges") or {}
-    method = flow.get("source", "tvl1") if kind == "flow" else edges.get("flow", "raft")
-    if str(method).startswith("tvl1") and "num_scales" not in (flow.get("tvl1") or {}):
+    method = saved_value(path.stem, METHOD_KEYS[kind], "tvl1" if kind == "flow" else "raft")
+    if str(method).startswith("tvl1") and not saved_value(path.stem, "motion.flow.tvl1.num_scales"):
         log.warning(
             f"{path}: motion of over about 20 px gives wrong {kind}. To follow it and compute the "
             f"images again, set presets.{path.stem}.motion.flow.tvl1.num_scales to {NUM_SCALES}; "
@@ -97,10 +120,12 @@ def _initial_settings(name: str, folder: Path, num_videos: int) -> Section:
     # After the file was deleted, another number would be refused as a costly change.
     probed = sorted(Path("results/data", name, "probed").glob("shard-????-of-????.parquet"))
     num_shards = int(probed[0].stem[-4:]) if probed else _num_shards(num_videos)
+    dataset = {"root": format_root(folder), "labels": "none", "num_shards": num_shards}
+    # Finished results of release 0.13 include those of their empty shards.
+    if not probed or len(probed) < num_shards:
+        dataset["skip_empty_shards"] = True
     return {
-        "datasets": {
-            name: {"root": format_root(folder), "labels": "none", "num_shards": num_shards}
-        },
+        "datasets": {name: dataset},
         "presets": {
             name: {
                 "base": "paper",

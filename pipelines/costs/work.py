@@ -183,7 +183,8 @@ class ImageExtraction(Task):
 
         amount = _sum(videos, megapixels)
         speed = ("flow", self.method) if self.method else ("store", "frames jpeg")
-        size, is_on_gpu = (self.kind, self.images.format), self.method in FLOW_NETWORKS
+        size = ("float_flow", "") if self.images.float_format else (self.kind, self.images.format)
+        is_on_gpu = self.method in FLOW_NETWORKS
         volume = Volume(amount, "MP of images", (speed,), "images", size, amount, is_on_gpu)
         return volume._replace(effort=self.effort, cpu_work=(("decode", "", _source_mp(videos)),))
 

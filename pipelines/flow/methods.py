@@ -18,6 +18,8 @@ from pipelines.io.errors import check_one_of
 from pipelines.settings.motion import FlowConfig, RaftParameters, Tvl1Parameters
 from pipelines.video.decoding import FlowArray, FlowStream, FrameArray, grey, lagged
 
+MIN_DIS_PX = 32
+
 
 def build_flow(name: str, config: FlowConfig, raft: RaftParameters) -> tuple[FlowStream, str]:
     """Return the flow function `name` and a JSON record of its weights, "" for none."""
@@ -57,11 +59,11 @@ def _tvl1(parameters: Tvl1Parameters) -> FlowStream:
     return flow
 
 
-def _tvl1_opencv(parameters: Tvl1Parameters) -> FlowStream:
+def _pairwise(solve: Callable[[GrayArray, GrayArray], FlowArray]) -> FlowStream:
     def flow(frames: Iterable[FrameArray], offset: int = 1) -> Iterator[FlowArray]:
         for earlier, later in lagged(map(grey, frames), abs(offset)):
             pair = (earlier, later) if offset > 0 else (later, earlier)
-            yield opencv_flow(*pair, parameters)
+            yield solve(*pair)
 
     return flow
 
@@ -76,8 +78,22 @@ def opencv_flow(previous: GrayArray, current: GrayArray, parameters: Tvl1Paramet
     return np.ascontiguousarray(flow.transpose(2, 0, 1))
 
 
+def dis_flow(previous: GrayArray, current: GrayArray) -> FlowArray:
+    """Compute flow by dense inverse search (Kroeger et al., ECCV 2016), as OpenCV's `medium`."""
+    height, width = previous.shape
+    # OpenCV refuses smaller frames, or crashes on them.
+    padding = 0, max(0, MIN_DIS_PX - height), 0, max(0, MIN_DIS_PX - width)
+    first, second = (
+        cv2.copyMakeBorder(x, *padding, cv2.BORDER_REPLICATE) for x in (previous, current)
+    )
+    solver = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
+    flow = np.asarray(solver.calc(first, second, None), np.float32)  # type: ignore[call-overload]
+    return np.ascontiguousarray(flow[:height, :width].transpose(2, 0, 1))
+
+
 METHODS: dict[str, Callable[[FlowConfig, RaftParameters], tuple[FlowStream, str]]] = {
     "tvl1": lambda config, _: (_tvl1(config.tvl1), ""),
-    "tvl1-opencv": lambda config, _: (_tvl1_opencv(config.tvl1), ""),
+    "tvl1-opencv": lambda config, _: (_pairwise(lambda a, b: opencv_flow(a, b, config.tvl1)), ""),
+    "dis": lambda *_: (_pairwise(dis_flow), ""),
     "raft": lambda _, raft: _raft(raft),
 }

@@ -32,11 +32,12 @@ ADVICE = (
 def extract_images(plan: Plan, preset: str, images: str) -> Stage:
     """Compute images from the videos. Only the settings that their kind reads are hashed."""
     settings = plan.sections(preset, "motion.images", "frames.target_fps", "frames.max_frames")
-    method = ""
+    settings["images"], method = {**settings["images"]}, ""
+    if images != "flow_images" or settings["images"].get("float_format") is None:
+        settings["images"].pop("float_format", None)
     if images == "flow_images":
         method = plan.setting(preset, "motion.flow.source")
-    else:
-        settings["images"] = {**settings["images"]}
+    if images != "flow_images" or "float_format" in settings["images"]:
         del settings["images"]["bound_px"]
     if images == "edge_images":
         edges = plan.setting(preset, "motion.edges")
@@ -49,6 +50,8 @@ def extract_images(plan: Plan, preset: str, images: str) -> Stage:
         method = flow.flow_of_edges(edges)
     if method in FLOW_NETWORKS:
         settings |= {"flow": {"source": method}} | plan.sections(preset, "motion.raft")
+    elif method == "dis":
+        settings["flow"] = {"source": method}
     elif method:
         settings["flow"] = {"source": method} | plan.sections(preset, "motion.flow.tvl1")
     return Stage(settings | {"kind": images}, content=flow.weights_digest(plan, preset, method))
@@ -84,7 +87,7 @@ def index_artifact(plan: Plan, owner: str, dataset: str, artifact: str) -> Stage
             raise ConfigError(
                 f"{place}: expected a dataset, {not_among(name, [*plan.settings.datasets])}"
             )
-    shards = plan.datasets.shards(dataset)
+    shards = plan.datasets.shards_with_jobs(dataset)
     if kind in IMAGES:
         shards = [shard for shard in shards if share_of_shard(plan, dataset, shard)]
     if kind in OF_TARGETS:

@@ -308,6 +308,14 @@ class Datasets:
             check_shard_count(dataset, total, RESULTS, num_videos)
         return [f"{number:04d}-of-{total:04d}" for number in range(total)]
 
+    @cache
+    def shards_with_jobs(self, dataset: str) -> list[str]:
+        shards = self.shards(dataset)
+        if not self._settings.datasets[dataset].get("skip_empty_shards"):
+            return shards
+        used = {shard_of(video.video_id, len(shards)) for video in self.videos(dataset).videos}
+        return [shards[number] for number in sorted(used)]
+
     def check_shard(self, dataset: str, shard: str) -> None:
         """Raise a ConfigError unless a dataset has a shard, such as ``0000-of-0002``."""
         shards = self.shards(dataset)

@@ -24,8 +24,9 @@ def extract_flow(plan: Plan, preset: str) -> Stage:
     settings = plan.sections(preset, "motion.flow")
     method = settings["flow"]["source"]
     section = FLOW_METHODS[method].section
-    if not section.startswith("motion.flow"):
+    if not method.startswith("tvl1"):
         del settings["flow"]["tvl1"]
+    if method in FLOW_NETWORKS:
         settings |= plan.sections(preset, section)
     weights = weights_digest(plan, preset, method) if method in FLOW_NETWORKS else None
     frames = frames_for(plan, preset, with_flow=True)
@@ -47,7 +48,7 @@ def extract_edges(plan: Plan, preset: str) -> Stage:
     """Compute motion maps: from the videos if `size` is set, otherwise from stored frames."""
     method = flow_of_edges(plan.setting(preset, "motion.edges"))
     settings = plan.sections(preset, "motion.edges", "frames.target_fps", "frames.max_frames")
-    if method:
+    if method not in ("", "dis"):  # DIS has no parameters.
         settings |= plan.sections(preset, FLOW_METHODS[method].section)
     weights = weights_digest(plan, preset, method)
     source = {"probed": "probed"}

@@ -164,7 +164,7 @@ class Rules:
             lists = [field for field in fields if isinstance(values.get(field), list)]
             rows = [values | {lists[0]: item} for item in values[lists[0]]] if lists else [values]
             if "shard" in fields and "shard" not in values:
-                shards = self._plan.datasets.shards
+                shards = self._plan.datasets.shards_with_jobs
                 rows = [row | {"shard": shard} for row in rows for shard in shards(row[dataset])]
             elif not lists:
                 return pattern.format_map(values)

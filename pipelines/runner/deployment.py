@@ -4,7 +4,7 @@ import logging
 import shlex
 from pathlib import Path
 
-from snakemake.settings.enums import DeploymentMethod
+from snakemake.settings.types import DeploymentMethod
 
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError

@@ -123,6 +123,11 @@ class FolderOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="fold
     Names starting with a dot are ignored. Symbolic links are followed.
     """
 
+    # Use only these video files or folders of frames, relative to `root`; null means all videos.
+    files: Annotated[tuple[str, ...] | None, Former(None)] = None
+    # Start no jobs for the shards without a video. `motion extract` sets this for a new folder.
+    skip_empty_shards: Annotated[bool, Former(False)] = False
+
 
 class PublicOptions(DatasetOptions, kw_only=True):
     """Options common to the public video datasets."""

@@ -28,6 +28,7 @@ class FlowMethod(NamedTuple):
 FLOW_METHODS = {
     "tvl1": FlowMethod("motion.flow.tvl1"),
     "tvl1-opencv": FlowMethod(),
+    "dis": FlowMethod("motion.flow.source"),
     "raft": FlowMethod("motion.raft", "motion.raft.weights"),
 }
 FLOW_NETWORKS = tuple(name for name, method in FLOW_METHODS.items() if method.weights)
@@ -55,6 +56,7 @@ class FlowConfig(Config):
     """Optical flow between consecutive frames."""
 
     # The flow method. `tvl1-opencv` is OpenCV's implementation, over ten times slower than `tvl1`.
+    # `dis` is OpenCV's dense inverse search, with its preset `medium`: several times faster.
     # `raft` is configured in `motion.raft`; it works at 1/8 resolution, so set `short_side_px` to
     # about 256 for small frames.
     source: FlowName = "tvl1"
@@ -76,6 +78,8 @@ class ImagesConfig(ExportFlowConfig):
     """The images of `motion extract`, which are computed from the videos and keep their shape."""
 
     size: int | Literal["original"] = 256  # A shorter side above this is reduced to it, in px.
+    # Write flow as float32 in these files instead of images, neither clipped nor quantised.
+    float_format: Literal["flo", "npy"] | None = None
 
     def __post_init__(self) -> None:
         if self.size != "original":

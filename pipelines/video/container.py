@@ -356,7 +356,7 @@ class VideoContainer:
     def _packets(self) -> Iterator[tuple["Packet", int]]:
         """Yield each non-empty packet and the number of repeats of the preceding frame."""
         unit, is_avi = float(self._stream.time_base or 0), self._is_avi
-        is_image = self._container.format.name.endswith("_pipe")
+        is_image = self._container.format.name.endswith("_pipe") and not self._file.frames
         shown = ShownFrames(self.fps, unit, self._has_jumps, self._has_fields)
         self._shown, next_time, num_left = shown, None, self.num_listed
         try:

@@ -44,7 +44,7 @@ def backups(root: Path, paths: Collection[str], min_folders: int = 0) -> dict[st
 
 
 def _files(video: Path) -> list[Path]:
-    return frames_in(video) if video.is_dir() else [video]
+    return frames_in(video, with_png=True) if video.is_dir() else [video]
 
 
 def _size(video: Path) -> int:

@@ -1,4 +1,4 @@
-"""Folders of numbered JPEG frames as videos, such as mmaction2's `rawframes`."""
+"""Folders of numbered frames as videos, such as mmaction2's `rawframes`."""
 
 import bisect
 import hashlib
@@ -21,11 +21,12 @@ RATE_FILE, RATE_LEVELS = "fps.txt", 3
 DEFAULT_FPS = 25.0
 
 _FRAME = re.compile(r"(?P<prefix>(?:[^.].*?)??)(?P<number>\d{1,18})\.jpe?g", re.IGNORECASE)
+_PNG_FRAME = re.compile(_FRAME.pattern.replace("jpe?g", "png"), re.IGNORECASE)
 # denseflow and mmaction2 write optical flow images into the same folder.
 _FLOW = re.compile(r"flow.*|[xy]_", re.IGNORECASE)
 
 
-def frame_names(names: Iterable[str]) -> list[str]:
+def frame_names(names: Iterable[str], pattern: re.Pattern[str] = _FRAME) -> list[str]:
     """Return the longest sequence of numbered JPEG files, in order; [] if it is too short.
 
     >>> frame_names(f"{kind}{n}.jpg" for kind in ("flow_x_", "img_") for n in range(3, 11))[-2:]
@@ -33,14 +34,17 @@ def frame_names(names: Iterable[str]) -> list[str]:
     """
     sequences: dict[str, list[tuple[int, str]]] = defaultdict(list)
     for name in names:
-        if (match := _FRAME.fullmatch(name)) and not _FLOW.fullmatch(match["prefix"]):
+        if (match := pattern.fullmatch(name)) and not _FLOW.fullmatch(match["prefix"]):
             sequences[match["prefix"]].append((int(match["number"]), name))
     longest = max((sequences[prefix] for prefix in sorted(sequences)), key=len, default=[])
     return [name for _, name in sorted(longest)] if len(longest) >= MIN_FRAMES else []
 
 
-def frames_in(folder: Path) -> list[Path]:
-    return [folder / name for name in frame_names(os.listdir(folder))]  # noqa: PTH208 - faster
+def frames_in(folder: Path, with_png: bool = False) -> list[Path]:
+    """Return a folder's frames. PNG files, as of masks, count only if it was named as a video."""
+    names = os.listdir(folder)  # noqa: PTH208 - faster
+    frames = frame_names(names) or (frame_names(names, _PNG_FRAME) if with_png else [])
+    return [folder / name for name in frames]
 
 
 def rate_file(folder: Path) -> Path | None:
@@ -81,20 +85,21 @@ def fingerprint(folder: Path) -> str:
 
 def fingerprinted(folder: Path) -> tuple[str, list[Path]]:
     """Return what `fingerprint` hashes: frame rate and count as a text, and three frames."""
-    frames = frames_in(folder)
+    frames = frames_in(folder, with_png=True)
     indices = (0, len(frames) // 2, -1) if frames else ()
     return f"{frame_rate(folder)} {len(frames)}", [frames[index] for index in indices]
 
 
 class JoinedFrames(io.RawIOBase):
-    """A seekable file object that concatenates a folder's JPEG frames into an MJPEG stream."""
+    """A seekable file object that concatenates a folder's frames, for the FFmpeg `format`."""
 
     def __init__(self, folder: Path) -> None:
-        self._folder, self._frames = folder, frames_in(folder)
+        self._folder, self._frames = folder, frames_in(folder, with_png=True)
         if not self._frames:
             raise UnreadableVideoError(
                 "missing", f"{folder} is neither a file nor a folder of numbered JPEG frames"
             )
+        self.format = "png_pipe" if self._frames[0].suffix.lower() == ".png" else "mjpeg"
         self.fps, self.num_frames = frame_rate(folder), len(self._frames)
         self._starts = [0, *itertools.accumulate(frame.stat().st_size for frame in self._frames)]
         self.size_bytes = self._starts[-1]

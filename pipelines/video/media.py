@@ -60,7 +60,7 @@ def video_streams(container: InputContainer) -> list[av.VideoStream]:
 class MediaFile:
     """A nameless file object for FFmpeg, so that the format is detected from the content.
 
-    A folder of JPEG frames is read as one file; `frames` is None for regular files.
+    A folder of frames is read as one file; `frames` is None for regular files.
 
     Raises:
         UnreadableVideoError: Kind "missing" or "empty"; `open` also "unreadable" and "too-large".
@@ -107,7 +107,7 @@ class MediaFile:
                 return av.open(
                     source,
                     "r",
-                    format="mjpeg" if self.frames else "jpeg_pipe" if is_photo else None,
+                    format=self.frames.format if self.frames else "jpeg_pipe" if is_photo else None,
                     metadata_errors="replace",
                     options={"max_pixels": str(MAX_FRAME_PIXELS)},
                     container_options=options,

@@ -45,8 +45,10 @@ SIDECAR_EXTENSIONS = frozenset(
     | {".icloud", ".nextcloud", ".owncloud"}  # cloud placeholders
 )
 _TABLE_BACKUP = re.compile(r"\.\d+\.bak$")  # as written by `table_backup.back_up`
-# Matches low-resolution preview files: Insta360's lrv_*, or <original stem>_proxy and the like.
-_PREVIEW = re.compile(r"(?:pro_)?lrv_\d.*|(.+)[ _-](?:thm|proxy|preview|lowres)")
+# Matches low-resolution previews: ours, Insta360's lrv_*, or <original stem>_proxy and the like.
+_PREVIEW = re.compile(
+    r"(?:flow|edges)\.preview|(?:pro_)?lrv_\d.*|(.+)[ _-](?:thm|proxy|preview|lowres)"
+)
 # Matches video copies with a tracker's results drawn on them, capturing the original's file stem.
 _DEEPLABCUT_OVERLAY = re.compile(
     r"(.+?)_?(?:dlc_|deepcut_|superanimal_).*_(?:labeled|full)(?:_(?:before|after)_adapt)?"
@@ -67,6 +69,7 @@ _REMEDIES = {
     (".tif", ".tiff"): "convert TIFF stacks to videos (in Fiji: File > Save As > AVI)",
     (".icloud", ".nextcloud", ".owncloud"): "download the online-only files",
 }
+OUTPUT_FOLDERS = ("results", "scratch", "logs", "benchmarks")  # in the working folder
 # Stop opening files of an unknown extension with FFmpeg after this many were not videos.
 NUM_OPENED = 10
 # Extensions shared by videos and other files, which are always probed.
@@ -133,8 +136,7 @@ def files_below(root: Path) -> Iterator[Path]:
 
 def input_files(root: Path) -> Iterator[Path]:
     """Yield the files below `root` without the workflow's outputs, if the project is inside it."""
-    names = ("results", "scratch", "logs", "benchmarks")
-    outputs = tuple(f"{Path.cwd() / name}{os.sep}" for name in names)
+    outputs = tuple(f"{Path.cwd() / name}{os.sep}" for name in OUTPUT_FOLDERS)
     return (file for file in files_below(root) if not str(file.absolute()).startswith(outputs))
 
 

@@ -1,4 +1,4 @@
-"""A real Grid Engine from Debian's packages: one node with a nominal GPU, in a folder of its own."""
+"""A real Grid Engine from Debian's packages: one node with a nominal GPU, in its own folder."""
 
 import os
 import re

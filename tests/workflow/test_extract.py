@@ -14,11 +14,13 @@ import yaml
 
 from pipelines import load_artifact
 from pipelines.artifacts.fisher_table import is_fisher_table
+from pipelines.cli.extract_inputs import find_videos
 from pipelines.cli.extract_settings import dataset_name, save_settings, warn_of_shallow_pyramid
 from pipelines.cli.main import build_parser, main
 from pipelines.flow.methods import build_flow
 from pipelines.io.errors import ConfigError
 from pipelines.settings.motion import FlowConfig, RaftParameters
+from pipelines.video.decoding import VideoReader
 from tests.workflow.workspace import REPOSITORY, Workspace
 
 PAGE = (REPOSITORY / "docs/extract.md").read_text("utf-8")
@@ -45,7 +47,7 @@ def test_images_follow_their_videos(tmp_path, make_video):
     (tmp_path / "videos/broken.mp4").write_text("no video")
     videos = sorted((tmp_path / "videos").rglob("*"))
 
-    output = run_shown(tmp_path, "extract (?:flow|frames|edges)")
+    output = run_shown(tmp_path, "extract (?:flow|frames|edges) videos/ -o")
 
     assert all(name in output for name in ("a/b.mp4", "b_proxy.mp4", "broken.mp4", "256 px"))
     assert sorted((tmp_path / "videos").rglob("*")) == videos
@@ -53,11 +55,11 @@ def test_images_follow_their_videos(tmp_path, make_video):
     assert counts == [7 + 2 * 6, 7, 2]
     times = {path: path.stat().st_mtime for path in tmp_path.glob("results/images/**/*.h5")}
     make_video(tmp_path / "videos/c,5%.avi", num_frames=3)
-    run_shown(tmp_path, "extract flow")
+    run_shown(tmp_path, "extract flow videos/ -o")
     assert (tmp_path / "out/flow_list.txt").read_text() == "a/b 6\nc,5% 2\n"
     assert times == {path: path.stat().st_mtime for path in times}
     shutil.rmtree(tmp_path / "results/images")
-    run_shown(tmp_path, "extract flow")
+    run_shown(tmp_path, "extract flow videos/ -o")
     assert any(tmp_path.glob("results/images/**/*.h5"))
 
 
@@ -70,13 +72,13 @@ def test_a_test_set_gets_the_encoder_of_its_training_set(tmp_path, monkeypatch, 
         for number, clip in enumerate(copied):
             Path(name, f"{number}.avi").write_bytes(clip.read_bytes())
         quick = {"encoding.gmm.num_components": 2, "trajectories.people.detector": "none"}
-        path = save_settings(dataset_name(Path(name)), Path(name), len(copied), quick)
-        path.write_text(path.read_text().replace("num_shards: 16", "num_shards: 2"))
+        save_settings(dataset_name(Path(name)), Path(name), len(copied), quick)
 
     run_shown(tmp_path, "extract fisher")
 
     train, test = (pd.read_csv(name, index_col="video") for name in ("train.csv", "test.csv"))
     assert train.shape == (3, 2000)
+    assert len([*Path("logs").glob("*/encode_fisher/*.log")]) <= 4  # No shard was empty.
     pd.testing.assert_frame_equal(test, train[:1])
     assert is_fisher_table(Path("train.csv"))  # So the next run may replace it.
 
@@ -152,9 +154,9 @@ def test_a_request_is_refused_before_any_job(workspace, make_video, path, messag
 @pytest.mark.parametrize(
     "line",
     [
-        *("flow .", "flow videos -o videos/out", "frames videos --method raft"),
+        *("flow videos videos/a.avi", "flow videos -o videos/out", "frames videos --method raft"),
         *("flow videos --fit-on videos", "fisher videos --size 64", "fisher videos -o out"),
-        "fisher videos -o labels.csv",
+        *("fisher videos -o labels.csv", "edges videos --format flo", "flow videos --preview"),
     ],
 )
 def test_bad_options_write_nothing(tmp_path, monkeypatch, make_video, line):
@@ -201,3 +203,63 @@ def test_new_settings_follow_fast_motion_and_older_ones_get_a_warning(
     path.write_text(yaml.safe_dump(settings))
     warn_of_shallow_pyramid(path, "edges")
     assert "motion.flow.tvl1.num_scales" in caplog.text
+
+
+def write_frames(folder, extension):
+    folder.mkdir(parents=True)
+    scene = cv2.resize(np.random.default_rng(0).integers(0, 256, (6, 10, 3), np.uint8), (84, 48))
+    for number in range(8):
+        cv2.imwrite(str(folder / f"{number}.{extension}"), scene[:, number : number + 64])
+
+
+def test_inputs_are_files_frames_or_the_working_folder(tmp_path, monkeypatch, make_video):
+    monkeypatch.chdir(tmp_path)
+    for name in ("a.avi", "day/b.avi", "results/c.avi", "out/a/flow.preview.mp4"):
+        make_video(Path(name))
+    for name in ("day/masks.png", "stills/first.png", "stills/out/extracted.jpg"):
+        write_frames(Path(name).with_suffix(""), name[-3:])
+    Path("stills/out/.motion/images").mkdir(parents=True)
+
+    def listed(*paths):
+        videos = find_videos([*map(Path, paths)])
+        return sorted((videos.root / file).as_posix() for file in videos.files.values())
+
+    assert listed(".") == listed("day/b.avi", "a.avi", "./a.avi") == ["a.avi", "day/b.avi"]
+    assert listed("day") == ["day/b.avi"]
+    assert listed("day/masks") == ["day/masks"]
+    monkeypatch.chdir("stills")
+    assert listed(".") == ["first"]
+
+
+@pytest.mark.slow
+def test_float_flow_and_previews_of_single_videos(tmp_path, monkeypatch, make_video):
+    monkeypatch.chdir(tmp_path)
+    make_video(Path("clip.mp4"), num_frames=4, size=(50, 70))
+    write_frames(Path("scene"), "png")
+
+    def extract(*options):
+        command = ["pipelines.cli.main", "extract", "flow", *options, "-o", "out"]
+        answer = Workspace(tmp_path, REPOSITORY, {}).execute(command)
+        assert answer.returncode == 0, answer.stdout
+
+    def solve(video):
+        with VideoReader(Path(video), None) as reader:
+            return np.array([*build_flow("dis", FlowConfig(), RaftParameters())[0](reader)])
+
+    run_shown(tmp_path, "extract flow clip.mp4")
+    fields = [cv2.readOpticalFlow(str(path)) for path in sorted(Path("out/clip").glob("*.flo"))]
+    np.testing.assert_equal(np.moveaxis(fields, -1, 1), solve("clip.mp4"))
+    (artifact,) = map(load_artifact, Path().glob("results/artifacts/*/*/flow_images.parquet"))
+    np.testing.assert_equal([*artifact.values()], [solve("clip.mp4")])
+    with VideoReader(Path("out/clip/flow.preview.mp4"), None) as reader:
+        assert [frame.shape for frame in reader] == [(50, 140, 3)] * 3
+
+    extract("scene", "--format", "npy")
+    np.testing.assert_equal(
+        np.load("out/scene/flow_00007.npy"), np.moveaxis(solve("scene")[6], 0, -1)
+    )
+    assert np.median(solve("scene")[:, 0]) == pytest.approx(-1, abs=0.1)
+    assert Path("out/float_flow_list.txt").read_text() == "clip 3\nscene 7\n"
+
+    extract("clip.mp4", "--size", "32")
+    assert sorted(path.suffix for path in Path("out/clip").iterdir()) == [".jpg"] * 4 + [".npy"] * 3

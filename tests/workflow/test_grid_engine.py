@@ -53,7 +53,7 @@ def test_table5_equals_a_local_run_after_ctrl_c_and_a_time_limit(tmp_path):
                 stdout=file,
                 stderr=file,
                 # A test's worker may ignore SIGINT, and its children would inherit that.
-                preexec_fn=lambda: signal.signal(signal.SIGINT, signal.default_int_handler),  # noqa: PLW1509
+                preexec_fn=lambda: signal.signal(signal.SIGINT, signal.default_int_handler),
             )
         try:
             yield run

@@ -11,7 +11,7 @@ from hypothesis.extra import numpy as hnp
 
 from pipelines.flow import extract_flow
 from pipelines.flow.extract_flow import FlowStore, dequantise, quantise, read_origin
-from pipelines.flow.methods import build_flow, opencv_flow
+from pipelines.flow.methods import build_flow, dis_flow, opencv_flow
 from pipelines.flow.raft import RaftNetwork, build_raft
 from pipelines.io.errors import ConfigError
 from pipelines.settings.motion import FlowConfig, RaftParameters, Tvl1Parameters
@@ -213,3 +213,10 @@ def test_error_is_half_a_unit_inside_the_bound_and_the_bound_outside(flow, bound
     assert (np.abs(found - flow)[inside] <= 1 / 128).all()
     np.testing.assert_allclose(found[~inside], np.sign(flow[~inside]) * bound, atol=1 / 64)
     assert (np.abs(found) <= bound).all()
+
+
+@pytest.mark.parametrize("size", [(8, 8), (8, 300), (300, 9), (33, 400), (56, 75)])
+def test_dis_takes_frames_of_any_shape(size):
+    frame = np.random.default_rng(0).integers(0, 256, size, np.uint8)
+
+    np.testing.assert_allclose(dis_flow(frame, frame), np.zeros((2, *size)), atol=0.01)

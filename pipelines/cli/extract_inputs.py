@@ -1,0 +1,85 @@
+"""The videos that `motion extract` is given: a folder, single files, or a folder of frames."""
+
+import os
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.data.listing import nameable, nameable_files, one_per_id
+from pipelines.io.errors import ConfigError
+from pipelines.io.system import relative
+from pipelines.io.written_files import RECORDS
+from pipelines.video.frame_folders import MIN_FRAMES, frames_in
+from pipelines.video.video_files import (
+    OUTPUT_FOLDERS,
+    describe_ignored_files,
+    files_below,
+    find_video_files,
+)
+
+
+class Videos(NamedTuple):
+    root: Path
+    files: dict[str, str]  # The paths below `root`, by their ids without the dataset's name.
+    is_listed: bool = False  # Whether the settings must list them, since `root` holds others.
+    is_selection: bool = False  # Whether the user has named single videos.
+
+
+def find_videos(paths: Sequence[Path]) -> Videos:
+    """Return the videos of one folder, or those that the paths name, or raise a ConfigError."""
+    for path in paths:
+        if not path.exists():
+            raise ConfigError(f"{path}: expected a video or a folder of videos, found no such path")
+    folder = paths[0]
+    if len(paths) == 1 and folder.is_dir():
+        if not holds_working_folder(folder) and (files := nameable_files(folder)[0]):
+            return Videos(folder, one_per_id(files)[0])
+        if files := [*_list_without_outputs(folder)]:
+            return Videos(folder, one_per_id(files)[0], is_listed=True)
+    for path in paths:
+        if path.is_dir() and not frames_in(path, with_png=True):
+            _refuse_folder(path, is_alone=len(paths) == 1)
+    # Links stay unresolved: their names are the user's names of the videos.
+    absolute = [Path(os.path.abspath(path)) for path in paths]  # noqa: PTH100
+    root = Path(os.path.commonpath([path.parent for path in absolute]))
+    by_id, namesakes = one_per_id({path.relative_to(root).as_posix() for path in absolute})
+    if namesakes:
+        raise ConfigError(namesakes[0].detail)
+    if root.is_relative_to(Path.cwd()):
+        root = Path(relative(root))
+    return Videos(root, by_id, is_listed=True, is_selection=True)
+
+
+def holds_working_folder(folder: Path) -> bool:
+    return Path.cwd().resolve().is_relative_to(folder.resolve())
+
+
+def _list_without_outputs(root: Path) -> Iterator[str]:
+    """Yield the video files below a folder, or else its subfolders of JPEG or PNG frames."""
+    outputs = {Path.cwd().resolve() / name for name in OUTPUT_FOLDERS}
+    resolved = root.resolve()
+
+    def is_output(path: Path) -> bool:
+        return not outputs.isdisjoint((resolved / path).parents)
+
+    files = [file.path for file in nameable(find_video_files(root))[0] if not file.is_frames]
+    if files := [file for file in files if not is_output(Path(file))]:
+        yield from files
+        return
+    for folder in sorted({file.parent.relative_to(root) for file in files_below(root)} - {Path()}):
+        is_extracted = any((root / above / RECORDS / "images").is_dir() for above in folder.parents)
+        if not is_output(folder / "*") and not is_extracted and frames_in(root / folder, True):
+            yield folder.as_posix()
+
+
+def _refuse_folder(folder: Path, is_alone: bool) -> None:
+    if not is_alone:
+        raise ConfigError(
+            f"{folder}: expected video files or folders of frames, found another folder. "
+            "Give a folder of videos alone"
+        )
+    ignored = describe_ignored_files(folder)
+    raise ConfigError(
+        f"{folder}: expected videos, or at least {MIN_FRAMES} numbered JPEG or PNG frames, found "
+        f"none{ignored and f'; {ignored}'}"
+    )

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from pipelines.cli.train import train
     from pipelines.inference.model import Model, Prediction
     from pipelines.inference.model_folder import load_model
+    from pipelines.inference.pretrained import load_backbone
     from pipelines.inference.score_clips import Evaluation
     from pipelines.io.errors import PipelineError, UnreadableVideoError
     from pipelines.tables.gains import paired_gains
@@ -41,6 +42,7 @@ __all__ = [
     "evaluate",
     "find_events",
     "load_artifact",
+    "load_backbone",
     "load_model",
     "paired_gains",
     "time_budget",
@@ -58,6 +60,7 @@ _MODULES = {
     "evaluate": "cli.evaluate",
     "find_events": "api.detection",
     "load_artifact": "artifacts.index_artifact",
+    "load_backbone": "inference.pretrained",
     "load_model": "inference.model_folder",
     "paired_gains": "tables.gains",
     "time_budget": "api.budgets",

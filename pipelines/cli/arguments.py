@@ -78,8 +78,14 @@ def load_given_model(args: argparse.Namespace, device: str | None) -> "Model":
     from pipelines.inference.event_member import Events
     from pipelines.inference.members import EncoderConfig, MotionConfig, NetworkConfig
     from pipelines.inference.model_folder import load_model
+    from pipelines.inference.paths import is_network_without_test
 
-    model = load_model(args.model, device, args.backbone)
+    if is_network_without_test(Path(args.model)):
+        from pipelines.inference.pretrained import load_embedder
+
+        model = load_embedder(Path(args.model), device, args.backbone)
+    else:
+        model = load_model(args.model, device, args.backbone)
     uses_torch = uses_onnx = False
     for member, config in zip(model.members, model.config.members, strict=True):
         if isinstance(config, EncoderConfig | NetworkConfig):

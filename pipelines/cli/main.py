@@ -46,7 +46,12 @@ from pipelines.cli.arguments import (
     print_line,
     seconds,
 )
-from pipelines.inference.paths import MODEL_CONFIG, check_model, video_paths
+from pipelines.inference.paths import (
+    MODEL_CONFIG,
+    check_model,
+    is_network_without_test,
+    video_paths,
+)
 from pipelines.io.atomic import explained_full_disk, write_bytes
 from pipelines.io.errors import ConfigError, PipelineError, as_command, warn_of_unused
 from pipelines.io.exiting import exit_quickly
@@ -135,14 +140,14 @@ def build_parser() -> argparse.ArgumentParser:
     recordings.add_commands(commands)
 
     embed = commands.add_parser("embed", help="compute video embeddings")
-    embed.set_defaults(command=_embed)
+    embed.set_defaults(command=_embed, only_embeds=True)
     _add_videos(embed)
     embed.add_argument(
         "-o", "--out", type=output_file(), required=True, help="output file, .parquet"
     )
 
     search = commands.add_parser("search", help="find the videos most similar to a query")
-    search.set_defaults(command=_search)
+    search.set_defaults(command=_search, only_embeds=True)
     add_model(search)
     add_machine_options(search)
     search.add_argument("videos", nargs="+", metavar="QUERY", help="files or folders")
@@ -209,7 +214,8 @@ def main(args: argparse.Namespace) -> None:
     # Check the paths first: importing PyTorch takes seconds.
     if "model" in args:
         _check_order(args)
-        check_model(Path(args.model))
+        if not ("only_embeds" in args and is_network_without_test(Path(args.model))):
+            check_model(Path(args.model))
         # Each video gets one thread; further OpenBLAS threads would only busy-wait.
         os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     apply_machine_options(args)

@@ -2,24 +2,22 @@
 
 import io
 import json
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import torch
 
+from pipelines.inference.pretrained import RULE, build_backbone, describe_input
 from pipelines.io.atomic import write_bytes, write_text
-from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError
 from pipelines.io.written_files import check_output, has_signature
 from pipelines.models.backbones import NUM_CHANNELS, Backbone
 from pipelines.models.frameworks import COUNTERPARTS
-from pipelines.models.weights import StoredModel, load_classifier, load_stored_model
+from pipelines.models.weights import load_stored_model
 from pipelines.settings.clips import ClipConfig
 
 # Name of the torch.export format, which stores the architecture with the weights.
 PROGRAM = "pt2"
-RULE = "that trained it"
 
 
 def export_backbone(path: Path, library: str, out: Path, code: str | None = None) -> Path:
@@ -40,13 +38,12 @@ def export_backbone(path: Path, library: str, out: Path, code: str | None = None
             "needs only PyTorch to load"
         )
     clips = stored.training_clips()
-    with allowing_backbone(code, {name: (clips.num_frames, clips.crop_px) if clips else None}):
-        backbone = load_classifier(path, RULE)[0].backbone
+    backbone = build_backbone(path, stored, code)
     description = {
         "format": library,
         "backbone": name,
         "num_features": backbone.num_features,
-        "input": clips and _describe_input(clips, modality) | _stored_frames(path, stored),
+        "input": describe_input(path, stored),
         "notes": stored.meta.notes,
     }
     buffer = io.BytesIO()
@@ -105,32 +102,3 @@ def _program(backbone: Backbone, modality: str, clips: ClipConfig) -> torch.expo
     )
     program.example_inputs = None
     return program
-
-
-def _describe_input(clips: ClipConfig, modality: str) -> dict[str, Any]:
-    normalisation: dict[str, Any] = {
-        "channels": "RGB",
-        "normalisation": "(value / 255 - mean) / std",
-        "mean": clips.rgb_mean,
-        "std": clips.rgb_std,
-    }
-    if modality == "flow":
-        normalisation = {
-            "channels": "rightward and downward flow in px",
-            "normalisation": "clip(value / scale_px, -1, 1)",
-            "scale_px": clips.flow_scale_px,
-        }
-    sizes = {name: getattr(clips, name) for name in ("num_frames", "stride", "sampling", "crop_px")}
-    return {"layout": "NCTHW", **normalisation, **sizes}
-
-
-def _stored_frames(path: Path, stored: StoredModel) -> dict[str, Any]:
-    """Return the size and rate of the training frames, if the project still records them."""
-    projects = [folder.parent for folder in path.resolve().parents if folder.name == "results"]
-    for name in json.loads(stored.stamp.get("inputs", "[]")):
-        if projects and name.startswith("results/frames/"):
-            with suppress(OSError, ValueError, KeyError):
-                settings = projects[0].joinpath(*Path(name).parts[:3], "settings.json")
-                frames = json.loads(settings.read_bytes())["settings"]["frames"]
-                return {"frame_size": frames["size"], "target_fps": frames["target_fps"]}
-    return {}

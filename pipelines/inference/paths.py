@@ -34,6 +34,11 @@ def predictions_of(run: Path) -> Path:
     return run / "test.parquet"
 
 
+def is_network_without_test(path: Path) -> bool:
+    """Return whether a path is a `model.pt` that can only embed, as that of a pretraining."""
+    return path.suffix == ".pt" and path.is_file() and not predictions_of(path.parent).is_file()
+
+
 def check_model(path: Path) -> None:
     """Raise a ConfigError that lists nearby models if `path` is not a model."""
     folder = path if path.is_dir() else path.parent
@@ -42,6 +47,12 @@ def check_model(path: Path) -> None:
         return
     if (folder / MODEL_CONFIG).is_file() and path.is_file():
         raise ConfigError(f"{path}: expected a model, found one of its files; use {folder}")
+    if is_network_without_test(path):
+        raise ConfigError(
+            f"{path}: expected a model, found a network without a tested classifier. Use it with "
+            "`motion embed`, `motion search` or `motion export --format pt2`, or create a model "
+            "with `motion train`"
+        )
     nearby = [
         folder / f"{path.stem}_model",
         *folder.glob("*_model"),

@@ -49,6 +49,8 @@ def nearest(query: Prediction, indexed: Sequence[Prediction], num: int) -> list[
 
 def caption(video: Prediction) -> str:
     interval = "" if video.start is None else f", {video.start:g} to {video.end:g} s"
+    if not video.predicted:  # A pretrained network has no classes.
+        return f"{video.video}{interval}"
     return f"{video.video}{interval} ({video.answer or video.remark})"
 
 

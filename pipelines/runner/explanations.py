@@ -246,7 +246,10 @@ def _meant(name: str, patterns: Iterable[str], targets: Sequence[str]) -> str:
 
 def _no_such_file(path: str, patterns: Sequence[str]) -> str:
     called = listed(patterns, MAX_PATTERNS)
-    return f"{path}: no rule makes such a file; files there are called {called}"
+    text = f"{path}: no rule makes such a file; files there are called {called}"
+    if "{source}" in called:
+        text += ". A source is DATASET.SPLIT: ucf101.split1, or pool.all for unlabelled videos"
+    return text
 
 
 def _no_such_name(asked: Sequence[str], depth: int, patterns: Sequence[str]) -> str:

@@ -284,7 +284,7 @@ def _warn_of_differing(examples: Sequence[str]) -> None:
         log.warning(
             f"Variables differ within a trial: {listed(examples, MAX_NAMED)}. If these are "
             f"different trials, give each its own value in the column of {option('trial')}; "
-            "otherwise check their spelling"
+            "otherwise check their spelling. A column that describes the parts may differ"
         )
 
 

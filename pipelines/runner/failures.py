@@ -93,7 +93,7 @@ class Failures(logging.Handler):
     def last_reason(self, job_id: int) -> str:
         return self.started[job_id].reasons[-1]
 
-    def summary(self, failed: Collection[int]) -> str:
+    def summary(self, failed: Collection[int], caveat: str = "") -> str:
         """Format some failed jobs, grouped by their reasons."""
         groups = defaultdict[tuple[str, ...], list[Attempts]](list)
         # An executor may refuse a job before it has logged its start.
@@ -108,7 +108,9 @@ class Failures(logging.Handler):
             if jobs[0].pdb_command:
                 details.append(f"debug: {jobs[0].pdb_command}")
             lines += [*(f"  {job.name}" for job in jobs), *(f"    {line}" for line in details)]
-        lines.append("Finished work is kept. Fix the cause, then run the same command again.")
+        lines.append(
+            f"Finished work is kept. Fix the cause, then run the same command again{caveat}."
+        )
         return "\n".join(lines)
 
 

@@ -61,6 +61,18 @@ class OutputKeeper(logging.Handler):
                 self._requested.add(job)
                 write_text(request_path(job.output[0]), job.output[0])
 
+    def resume_caveat(self) -> str:
+        """Return a clause against forcing again, which would repeat the finished jobs."""
+        if not self._requested:
+            return ""
+        forced = {job.rule.name for job in self._jobs() if _is_forced(self._workflow, job)}
+        caveat = ", but without the option that forces jobs"
+        if waiting := sorted(forced - {job.rule.name for job in self._requested}):
+            caveat += (
+                f". These rules had not started, and are no longer forced: {' '.join(waiting)}"
+            )
+        return caveat
+
     def _keep(self, job: Snakemake) -> None:
         former = self._unfinished[job] = FormerOutputs(job.output)
         if Path(job.output[0]).is_file():

@@ -50,7 +50,7 @@ def describe_lasting_forcing(had_tokens: bool) -> str:
     if not folders:
         return ""
     paths = " and ".join(f"{folder.as_posix()}/" for folder in folders)
-    text = f"What was forced goes on in the next run. To cancel that, delete {paths}"
+    text = f"The next run finishes the forcing that has begun. To cancel it, delete {paths}"
     if had_tokens:
         text += ". Forced shards that have finished still renew their networks; see docs/reruns.md"
     return text

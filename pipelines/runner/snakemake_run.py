@@ -105,6 +105,7 @@ class SnakemakeRun:
         self._workflow, self._plan, self._rules = workflow, plan, rules
         self._configuration = configuration
         self._terminal: Terminal | None = None
+        self._keeper: OutputKeeper | None = None
         self._while_jobs_run = ExitStack()
         self._has_explained_edits = False
         self._unknown_executor = ""  # The name of a cluster's plugin that may ignore `gpu`.
@@ -218,7 +219,7 @@ class SnakemakeRun:
                 return
             stack.enter_context(self._configuration.snapshot(workflow))
             if executor.name != "touch":
-                keeper = OutputKeeper(workflow, self._reusing_rules)
+                self._keeper = keeper = OutputKeeper(workflow, self._reusing_rules)
                 self._log.listeners.append(keeper)
                 self._while_jobs_run.callback(keeper.remove_duplicates)
             if self.cores.is_for_cluster:
@@ -394,7 +395,10 @@ class SnakemakeRun:
         """Log every failed job with its reason."""
         failed = [job.jobid for job in single_jobs(self._workflow.scheduler.failed)]
         if failed and not self._is_child:
-            logger.error(self._log.failures.summary(failed))
+            logger.error(self._log.failures.summary(failed, self._resume_caveat()))
+
+    def _resume_caveat(self) -> str:
+        return self._keeper.resume_caveat() if self._keeper else ""
 
     def _keep_legacy_settings(self, is_dry: bool) -> None:
         legacy.save_pins(self._configuration.pins, is_dry)
@@ -435,7 +439,7 @@ class SnakemakeRun:
             if terminal.is_stopping:
                 stopped = "; ".join(job.name for job in terminal.running_jobs())
                 terminal.say(f"Stopped: {stopped}" if stopped else "Stopped.")
-                terminal.say("Run the same command to resume.")
+                terminal.say(f"Run the same command to resume{self._resume_caveat()}.")
                 if advice := describe_lasting_forcing(had_tokens):
                     terminal.say(advice)
                 self._leave()

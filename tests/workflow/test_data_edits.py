@@ -273,6 +273,7 @@ def test_an_interrupted_forcing_of_shards_is_cancelled_as_its_message_says(finis
     project = finished(Table5)
     with project.adding("--forcerun", "extract_flow"):
         shown = interrupt(project, signal.SIGTERM, lambda: project.files(f"{TOKENS}/**/*.txt"))
+    assert "without the option" in shown
     assert TOKENS.as_posix() in shown
 
     for folder in (REQUESTS, TOKENS):

@@ -35,11 +35,12 @@ def describe_misfiled(root: Path, table: Path, rows: Rows) -> list[str]:
     if not suspects or (is_user_written(table) and 2 * len(suspects) >= len(in_class_folders)):
         return []
     index = known_clips.read_index(root, table)
-    misfiled = [
-        f"{clip} (label {rows[clip]['label']})"
-        for clip, content in known_clips.read_contents(root, suspects, index).items()
-        if class_key(index.given_labels.get(content.digest, "")) != labels[clip]
-    ]
+    misfiled = []
+    for clip, content in known_clips.read_contents(root, suspects, index).items():
+        given = class_key(index.given_labels.get(content.digest, ""))
+        is_renamed = given and given not in classes  # Its class has another name now.
+        if given != labels[clip] and not is_renamed:
+            misfiled.append(f"{clip} (label {rows[clip]['label']})")
     if not misfiled:
         return []
     return [

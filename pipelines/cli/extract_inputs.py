@@ -1,7 +1,7 @@
 """The videos that `motion extract` is given: a folder, single files, or a folder of frames."""
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -34,7 +34,7 @@ def find_videos(paths: Sequence[Path]) -> Videos:
     if len(paths) == 1 and folder.is_dir():
         if not holds_working_folder(folder) and (files := nameable_files(folder)[0]):
             return Videos(folder, one_per_id(files)[0])
-        if files := [*_list_without_outputs(folder)]:
+        if files := _list_without_outputs(folder):
             return Videos(folder, one_per_id(files)[0], is_listed=True)
     for path in paths:
         if path.is_dir() and not frames_in(path, with_png=True):
@@ -54,8 +54,11 @@ def holds_working_folder(folder: Path) -> bool:
     return Path.cwd().resolve().is_relative_to(folder.resolve())
 
 
-def _list_without_outputs(root: Path) -> Iterator[str]:
-    """Yield the video files below a folder, or else its subfolders of JPEG or PNG frames."""
+def _list_without_outputs(root: Path) -> list[str]:
+    """Return the video files below a folder, or else its subfolders of JPEG, or else PNG frames.
+
+    If the folder has frames itself, its subfolders are ignored: they may be masks.
+    """
     outputs = {Path.cwd().resolve() / name for name in OUTPUT_FOLDERS}
     resolved = root.resolve()
 
@@ -63,13 +66,17 @@ def _list_without_outputs(root: Path) -> Iterator[str]:
         return not outputs.isdisjoint((resolved / path).parents)
 
     files = [file.path for file in nameable(find_video_files(root))[0] if not file.is_frames]
-    if files := [file for file in files if not is_output(Path(file))]:
-        yield from files
-        return
-    for folder in sorted({file.parent.relative_to(root) for file in files_below(root)} - {Path()}):
-        is_extracted = any((root / above / RECORDS / "images").is_dir() for above in folder.parents)
-        if not is_output(folder / "*") and not is_extracted and frames_in(root / folder, True):
-            yield folder.as_posix()
+    files = [file for file in files if not is_output(Path(file))]
+    if files or frames_in(root, with_png=True):
+        return files
+    folders = [
+        folder.as_posix()
+        for folder in sorted({file.parent.relative_to(root) for file in files_below(root)})
+        if not is_output(folder / "*")
+        if not any((root / above / RECORDS / "images").is_dir() for above in folder.parents)
+    ]
+    jpeg = [folder for folder in folders if frames_in(root / folder)]
+    return jpeg or [folder for folder in folders if frames_in(root / folder, with_png=True)]
 
 
 def _refuse_folder(folder: Path, is_alone: bool) -> None:

@@ -211,6 +211,8 @@ def _missing(adapter: Adapter, options: DatasetOptions) -> list[str]:
         absent = [str(path) for path in adapter.required_paths(root, options) if not path.exists()]
     except PermissionError as error:
         return [f"{error.filename} (permission denied: a parent folder is not accessible)"]
+    if getattr(options, "files", None):  # They may be frames that the search below ignores.
+        return absent
     if adapter.has_videos_below_root and next(find_video_files(root, adapter.medium), None) is None:
         left_out = describe_ignored_files(root, adapter.medium)
         absent.append(f"any {adapter.medium.name} file below {root}{left_out and f' ({left_out})'}")

@@ -3,6 +3,7 @@
 import logging
 import re
 import shutil
+import time
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
@@ -26,6 +27,7 @@ _WORD = re.compile(r"\w")
 _FILLER = re.compile(
     r"\s*(sbatch call:.*|For further error details .*|Detailed failure reason .*)", re.DOTALL
 )
+SCHEDULER_LOGS = "logs/cluster/{rule}.*.log"  # See workflow/schedulers/common.sh.
 MAX_REASON = 2000
 MIN_FREE_BYTES = 2**20
 
@@ -52,6 +54,7 @@ class Failures(logging.Handler):
         self._count_workers = count_workers
         self.started: dict[int, Attempts] = {}
         self._group_logs: dict[int, list[str]] = {}
+        self._start_ns = time.time_ns()
 
     def emit(self, record: logging.LogRecord) -> None:
         fields, event = vars(record), getattr(record, "event", None)
@@ -105,6 +108,9 @@ class Failures(logging.Handler):
         for reasons, jobs in sorted(groups.items()):
             details = "\n".join(reasons).splitlines() or ["see Snakemake's message above"]
             details += [f"log: {log}" for log in jobs[0].logs]
+            pattern = SCHEDULER_LOGS.format(rule=jobs[0].rule)
+            if any((_modified(str(log)) or 0) > self._start_ns for log in Path().glob(pattern)):
+                details.append(f"the scheduler's output, which may give another cause: {pattern}")
             if jobs[0].pdb_command:
                 details.append(f"debug: {jobs[0].pdb_command}")
             lines += [*(f"  {job.name}" for job in jobs), *(f"    {line}" for line in details)]

@@ -140,7 +140,7 @@ def _lock_out_others(run: IO[str], jobs: IO[str]) -> None:
     except BlockingIOError as error:
         raise PipelineError(
             "cluster jobs of a killed run are still active in this folder; wait for them "
-            "or cancel them (squeue lists them), then run the same command again"
+            "or cancel them (as with scancel or qdel), then run the same command again"
         ) from error
 
 

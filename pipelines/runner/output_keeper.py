@@ -68,9 +68,7 @@ class OutputKeeper(logging.Handler):
         forced = {job.rule.name for job in self._jobs() if _is_forced(self._workflow, job)}
         caveat = ", but without the option that forces jobs"
         if waiting := sorted(forced - {job.rule.name for job in self._requested}):
-            caveat += (
-                f". These rules had not started, and are no longer forced: {' '.join(waiting)}"
-            )
+            caveat += f". Add --forcerun {' '.join(waiting)} for the rules that had not started"
         return caveat
 
     def _keep(self, job: Snakemake) -> None:

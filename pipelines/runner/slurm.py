@@ -32,6 +32,7 @@ ANY_NUMBER_OF_GPUS = 1_000_000
 TIMEOUT_SECONDS = 60
 # A line of `sinfo`. "32+" means that the nodes have 32 cores or more.
 _NODES = re.compile(r"^(\S+)\|(\w+)\|(\S+)\|(\d+)\+?\|(\d+)\+?\|(.*)", re.MULTILINE)
+_MIG_SLICES = r"\bgpu:[^:,(]*\dg\.\d+gb[^:,(]*:\d+"  # such as gpu:a100_1g.5gb:28
 # The jobstep plugin (0.6.1) starts `srun` without SLURM_CONF, which some sites depend on.
 SRUN_WRAPPER = Path(".snakemake/bin/srun")
 _SRUN_SCRIPT = b'#!/bin/sh\nexport SLURM_CONF="$PIPELINE_SLURM_CONF"\nexec "$PIPELINE_SRUN" "$@"\n'
@@ -116,11 +117,14 @@ def read_partitions(
     lines = ask("sinfo", "--noheader", "--exact", "--format=%P|%a|%l|%c|%m|%G", *options) or ""
     for marked, state, limit, cpus, memory, gres in re.findall(_NODES, lines):
         name = marked.removesuffix("*")
-        # Counting MIG slices as GPUs would leave every training of the partition a slice's cores.
-        whole_gpus = re.sub(r"\bgpu:[^:,(]*\dg\.\d+gb[^:,(]*:\d+", "", gres)
-        num_gpus = sum(map(int, re.findall(r"\bgpu:(?:[^:,(]+:)*(\d+)", whole_gpus)))
+        num_gpus = _count_gpus(gres)
         reservation = reserved.get((name, int(cpus)), Reserved())
         sizes = _usable_sizes(int(cpus), int(memory), num_gpus, reservation)
+        if num_gpus and re.search(_MIG_SLICES, gres):
+            # A slice's share of its node must not become that of every training in the partition.
+            num_whole = _count_gpus(re.sub(_MIG_SLICES, "", gres))
+            shares = _usable_sizes(int(cpus), int(memory), max(1, num_whole), reservation)
+            sizes |= {key: shares[key] for key in ("cores_per_gpu", "memory_mb_per_gpu")}
         max_cores = int(cpus) - reservation.num_cpus if num_gpus else 0
         max_memory_mb = int(memory) - reservation.memory_mb if num_gpus else 0
         has_gpus = bool(re.search(r"\bgpu\b", gres))
@@ -140,6 +144,10 @@ def read_partitions(
             max_memory_mb=max_memory_mb,
         )
     return partitions
+
+
+def _count_gpus(gres: str) -> int:
+    return sum(map(int, re.findall(r"\bgpu:(?:[^:,(]+:)*(\d+)", gres)))
 
 
 def _usable_sizes(

@@ -409,7 +409,8 @@ class Terminal(logging.Handler):
         self._say_news(job)
         self._failed.add(fields["jobid"])
         if step := fields.get("continues_after"):
-            self.say(f"{self._ending('paused', job)}: time limit; it continues after step {step}")
+            cause = fields.get("paused_by", "time limit")
+            self.say(f"{self._ending('paused', job)}: {cause}; it continues after step {step}")
             return
         reason = " ".join(self._reason(fields["jobid"]).splitlines())
         # Truncate the error here; the summary at the end of the run prints it in full.

@@ -10,7 +10,9 @@ from pipelines.plan.job import Snakemake
 
 # How the Slurm plugin reports a job that has reached its time limit.
 TIMEOUT = "SLURM status is: 'TIMEOUT'"
-_CRASH = re.compile(r"^(\d\d:\d\d:\d\d ERROR |Traceback )", re.MULTILINE)
+_CRASH = re.compile(r"^(\d\d:\d\d:\d\d ERROR |Traceback |Fatal Python error)", re.MULTILINE)
+# torchrun answers a scheduler's SIGTERM with a traceback.
+_TERMINATED = re.compile(r"SignalException: Process \d+ got signal")
 
 
 class TimeLimits(logging.Handler):
@@ -35,12 +37,15 @@ class TimeLimits(logging.Handler):
                 continue
             text = _read(Path(job.log[0]))
             # The other executors don't tell why a job has ended. A killed one logs no error.
-            if not self._is_slurm and _CRASH.search(text):
+            if not self._is_slurm and _CRASH.search(text) and not _TERMINATED.search(text):
                 continue
             step = max(map(int, re.findall(rf"{CHECKPOINT_SAVED} (\d+)", text)), default=0)
             if step > self._steps.get(job.jobid, 0):
                 # The other handlers don't report a record with `continues_after` as a failure.
                 self._steps[job.jobid] = fields["continues_after"] = step
+                fields["paused_by"] = (
+                    "time limit" if self._is_slurm else "killed, as at a time limit"
+                )
                 job.attempt -= 1  # The scheduler adds 1 after this message.
 
 

@@ -17,6 +17,7 @@ from pipelines.artifacts.fisher_table import is_fisher_table
 from pipelines.cli.extract_inputs import find_videos
 from pipelines.cli.extract_settings import dataset_name, save_settings, warn_of_shallow_pyramid
 from pipelines.cli.main import build_parser, main
+from pipelines.data import catalog
 from pipelines.flow.methods import build_flow
 from pipelines.io.errors import ConfigError
 from pipelines.settings.motion import FlowConfig, RaftParameters
@@ -229,6 +230,11 @@ def test_inputs_are_files_frames_or_the_working_folder(tmp_path, monkeypatch, ma
     assert listed("day/masks") == ["day/masks"]
     monkeypatch.chdir("stills")
     assert listed(".") == ["first"]
+    write_frames(Path("shot"), "jpg")
+    write_frames(Path("shot/masks"), "png")
+    assert listed(".") == listed("shot") == ["shot"]
+    stanza = {"adapter": "folder", "root": "shot", "files": ["masks"]}
+    assert [video.path for video in catalog.list_videos("a", stanza).videos] == ["masks"]
 
 
 @pytest.mark.slow

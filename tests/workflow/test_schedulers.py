@@ -107,6 +107,8 @@ def test_a_job_gets_its_resources_and_its_end_is_noticed(name, tmp_path, monkeyp
         ([f"{CHECKPOINT_SAVED} 5", f"{CHECKPOINT_SAVED} 9"], [True, True]),
         ([f"{CHECKPOINT_SAVED} 5", "resumed"], [True, False]),
         ([f"{CHECKPOINT_SAVED} 5\n12:00:00 ERROR ValueError: NaN"], [False]),
+        ([f"{CHECKPOINT_SAVED} 5\nFatal Python error: Segmentation fault"], [False]),
+        ([f"{CHECKPOINT_SAVED} 5\nTraceback (\nSignalException: Process 7 got signal: 15"], [True]),
     ],
 )
 def test_only_a_killed_job_with_progress_keeps_its_retries(tmp_path, logs, is_free):
@@ -149,6 +151,8 @@ def test_mig_slices_do_not_shrink_a_gpus_share(monkeypatch):
     monkeypatch.setattr(slurm, "ask", lambda *_: nodes)
 
     assert slurm.read_partitions()["gpu"].cores_per_gpu == 16
+    nodes = "gpu|up|1:00:00|32|40000|gpu:1g.10gb:7"
+    assert slurm.read_partitions()["gpu"].max_memory_mb == 40000
 
 
 def test_condas_recipe_follows_the_pins_and_needs_a_clone(tmp_path, monkeypatch):

@@ -1,3 +1,4 @@
+import sys
 from unittest.mock import Mock
 
 import pytest
@@ -50,7 +51,10 @@ def test_a_job_gets_its_workers_up_to_its_share(monkeypatch, wanted, alone, rese
 
 @pytest.mark.parametrize(
     ("options", "is_local", "num_jobs", "num_threads"),
-    [("--cores all", True, 8, 8), ("", True, 8, 8), ("-c 96", True, 96, 8), ("", False, 96, 21)],
+    [
+        *[("--cores all", True, 8, 8), ("", True, 8, 8), ("-c 96", True, 96, 8)],
+        *[("", False, sys.maxsize, 21), ("-c 96", False, 96, 21)],
+    ],
 )
 def test_a_cpu_quota_limits_a_local_run(monkeypatch, options, is_local, num_jobs, num_threads):
     monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "0")

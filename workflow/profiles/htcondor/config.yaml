@@ -6,7 +6,7 @@ cluster-generic-submit-cmd: >-
   sh "$PIPELINE_SCHEDULERS/htcondor.sh" submit {name} {threads} {resources.mem_mb} {resources.runtime} {resources.gpu}
 cluster-generic-status-cmd: sh "$PIPELINE_SCHEDULERS/htcondor.sh" status
 cluster-generic-cancel-cmd: condor_rm
-default-resources: {gpu: 0, runtime: 60}
+default-resources: {gpu: 0, runtime: 60, mem_mb: 4000, disk_mb: 0}
 jobs: 200
 retries: 2
 rerun-incomplete: true

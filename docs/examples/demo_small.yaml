@@ -1,18 +1,17 @@
 # What `make demo` runs: demo_table5.yaml with smaller clips and shorter trainings.
-# Sizes and schedules were chosen on another random draw of the dataset, with `seed: 100` in `demo_videos`.
+# Sizes and schedules were chosen on other random draws of the dataset, with `seed` 100 to 102 in `demo_videos`.
 datasets:
   demo_small:
     adapter: demo
     root: results/data/demo_small/videos
     num_shards: 2
     demo_videos:
-      num_train_per_class: 4
       num_unlabelled: 400
       num_frames: 25
       fps: 12.5
-      height: 72
-      width: 96
-      difficulty: {sprite_radius_px: [13, 20], background_contrast: 0.8, pan_px_per_second: 4, shake_px: 0.5, noise_levels: 2, blur_px: 0.35}
+      height: 84
+      width: 112
+      difficulty: {sprite_radius_px: [15, 23], background_contrast: 1.0, pan_px_per_second: 4, shake_px: 0.5, noise_levels: 2, blur_px: 0.35}
 presets:
   demo_small:
     base: demo_quick
@@ -24,7 +23,7 @@ presets:
       appearance_teacher: {schedule: *from_scratch}
       self_training: {schedule: &pretraining {length: 500, warmup: 50}}
       distillation: {schedule: *pretraining}
-      supervised: {schedule: *pretraining}
+      supervised: {schedule: *from_scratch}
     evaluation:
       finetuning: {schedule: {length: 100, warmup: 10}}
       methods:

@@ -10,6 +10,7 @@ nav:
   - concepts.md
   - installation.md
   - Tutorials: [tutorial_clips.md, tutorial_recordings.md, tutorial_method.md]
+  - pretrain.md
   - extract.md
   - Clips: [training.md, groups.md, labelling.md, inference.md, export.md, encoders.md, leaderboard.md]
   - Recordings: [recordings.md, review.md, marks.md, animals.md, budgets.md, totals.md, many_recordings.md, results_recordings.md]

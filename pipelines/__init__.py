@@ -25,9 +25,9 @@ if TYPE_CHECKING:
     from pipelines.cli.train import train
     from pipelines.inference.model import Model, Prediction
     from pipelines.inference.model_folder import load_model
-    from pipelines.inference.pretrained import load_backbone
     from pipelines.inference.score_clips import Evaluation
     from pipelines.io.errors import PipelineError, UnreadableVideoError
+    from pipelines.models.pretrained import load_backbone
     from pipelines.tables.gains import paired_gains
 
 __all__ = [
@@ -60,7 +60,7 @@ _MODULES = {
     "evaluate": "cli.evaluate",
     "find_events": "api.detection",
     "load_artifact": "artifacts.index_artifact",
-    "load_backbone": "inference.pretrained",
+    "load_backbone": "models.pretrained",
     "load_model": "inference.model_folder",
     "paired_gains": "tables.gains",
     "time_budget": "api.budgets",

@@ -42,6 +42,7 @@ from pipelines.plan import classifiers, data, evaluation, events, figures, flow,
 from pipelines.plan import (
     artifacts,
     downloads,
+    exports,
     links,
     monitor,
     person_boxes,

@@ -99,6 +99,7 @@ rule select_source:
     input:
         settings=settings_of(data.select_source),
         manifests=files("results/data/{splits}.parquet", data.select_source),
+        tested=files("results/data/{tested}.parquet", data.select_source),
     output:
         out="results/data/sources/{source}.parquet",
     log:
@@ -110,7 +111,7 @@ rule select_source:
         ENVIRONMENT
     shell:
         "python -m pipelines.data.select_source {input.settings} --manifests {input.manifests}"
-        " --out {output.out}"
+        " --tested {input.tested} --out {output.out}"
 
 
 rule report_overlap:

@@ -46,6 +46,27 @@ rule pretrain:
         " --out {output.out} --history {output.history}"
 
 
+rule export_network:
+    """Write the folder of `motion pretrain`, from the target `{pool}_pretrain`."""
+    input:
+        settings=settings_of(exports.export_network),
+        model=files("{model}", exports.export_network),
+    output:
+        out="results/{pool}_{pretext}/model.pt",
+        frames_file="results/{pool}_{pretext}/frames.json",
+        card="results/{pool}_{pretext}/README.md",
+    log:
+        "logs/pretraining/export_network/{pool}_{pretext}.log",
+    benchmark:
+        "benchmarks/pretraining/export_network/{pool}_{pretext}.tsv"
+    localrule: True
+    conda:
+        ENVIRONMENT
+    shell:
+        "python -m pipelines.pretraining.export_network {input.settings} --model {input.model}"
+        " --out {output.out} --frames-file {output.frames_file} --card {output.card}"
+
+
 rule fetch_image_network:
     output:
         out="results/image_teacher/network/{stage}/network.safetensors",

@@ -23,7 +23,7 @@ presets:
       appearance_teacher: {schedule: *from_scratch}
       self_training: {schedule: &pretraining {length: 500, warmup: 50}}
       distillation: {schedule: *pretraining}
-      supervised: {schedule: *from_scratch}
+      supervised: {schedule: {length: 350, warmup: 35}}
     evaluation:
       finetuning: {schedule: {length: 100, warmup: 10}}
       methods:

@@ -56,8 +56,8 @@ def main(args: LearnClassifiers) -> None:
             files: dict[str, Any] = {"manifest": args.manifest, "features": args.features}
             files |= {"out": planned.out, "model": Path(planned.out).with_suffix(".safetensors")}
             if planned.source:
-                parts = select_source.SelectSource(args.source_manifests, planned.source, source)
-                select_source.main(parts)
+                parts = args.source_manifests, planned.source, source
+                select_source.main(select_source.SelectSource(*parts, tested=(args.manifest,)))
                 files |= {"source": source, "source_features": args.source_features}
                 if planned.settings["motion_height"] != LEGACY_MOTION_HEIGHT:
                     files["matches"] = compared_motion()

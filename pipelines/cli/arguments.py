@@ -78,12 +78,16 @@ def load_given_model(args: argparse.Namespace, device: str | None) -> "Model":
     from pipelines.inference.event_member import Events
     from pipelines.inference.members import EncoderConfig, MotionConfig, NetworkConfig
     from pipelines.inference.model_folder import load_model
-    from pipelines.inference.paths import is_network_without_test
+    from pipelines.inference.paths import is_published_encoder, network_without_test
 
-    if is_network_without_test(Path(args.model)):
-        from pipelines.inference.pretrained import load_embedder
+    if network := network_without_test(Path(args.model)):
+        from pipelines.inference.embedders import load_network
 
-        model = load_embedder(Path(args.model), device, args.backbone)
+        model = load_network(network, device, args.backbone)
+    elif is_published_encoder(args.model):
+        from pipelines.inference.embedders import load_encoder
+
+        model = load_encoder(args.model, device)
     else:
         model = load_model(args.model, device, args.backbone)
     uses_torch = uses_onnx = False
@@ -136,6 +140,9 @@ def add_backbone_option(parser: argparse.ArgumentParser) -> None:
 
 
 def add_model(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("model", metavar="MODEL", help="model folder, or model.pt of a trained run")
+    text = "model folder, or model.pt of a trained run"
+    if parser.get_default("only_embeds"):
+        text += "; also a pretrained network, or an encoder such as facebook/dinov2-small"
+    parser.add_argument("model", metavar="MODEL", help=text)
     parser.add_argument("--device", choices=["cpu", "cuda"], help="default: a GPU if available")
     add_backbone_option(parser)

@@ -2,7 +2,6 @@
 
 import argparse
 import logging
-import sys
 from collections.abc import Sequence, Sized
 from functools import partial
 from importlib.util import find_spec
@@ -12,7 +11,6 @@ from urllib.parse import unquote
 
 from pipelines.cli.arguments import add_cores, print_line
 from pipelines.io.errors import ConfigError, PipelineError
-from pipelines.io.system import run_in_foreground
 from pipelines.io.threads import num_processors
 from pipelines.io.written_files import check_output
 from pipelines.runner import launch
@@ -258,8 +256,7 @@ def _make(
     log.info("%s; settings: %s", _count(videos.files), settings[0])
     options = [index.as_posix(), "--configfile", *map(str, settings)]
     options += ["--cores", str(num_processors())] if args.cores else []
-    if exit_code := run_in_foreground(launch.command(options), launch.environment()):
-        sys.exit(exit_code)
+    launch.run_or_exit(options)
     for problem in read_problems("index_artifact", index.parent / "skipped" / index.name):
         file = videos.files.get(problem.video_id.partition("/")[2], "")
         log.warning("Left out: %s%s", "" if file in problem.detail else f"{file}: ", problem.detail)

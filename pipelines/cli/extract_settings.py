@@ -33,24 +33,24 @@ MAX_SINGLE_VIDEOS, VIDEOS_PER_SHARD, MAX_SHARDS = 64, 50, 2000
 NUM_SCALES = 32
 
 
-def dataset_name(folder: Path, is_listed: bool = False) -> str:
+def dataset_name(folder: Path, is_listed: bool = False, suffix: str = SUFFIX) -> str:
     """Return the name of a folder's settings, or a free one: a/clips and b/clips differ.
 
     A list of some videos in a folder has other settings than the whole folder.
     """
-    for path in sorted(Path().glob(f"*{SUFFIX}.yaml")):
+    for path in sorted(Path().glob(f"*{suffix}.yaml")):
         with suppress(ConfigError, OSError):  # It is about another folder, or explained below.
             if _read_root(path).samefile(folder) and is_listed == _lists_files(path):
                 return path.stem
     stem = plain_name(folder.resolve().name) + ("_files" if is_listed else "")
-    path, numbers = Path(f"{stem}{SUFFIX}.yaml"), itertools.count(2)
+    path, numbers = Path(f"{stem}{suffix}.yaml"), itertools.count(2)
     while path.exists():
         if not (root := _read_root(path)).is_dir():
             raise ConfigError(
                 f"{path} is for the videos in {root}, which is missing. If you have moved them to "
                 f"{folder}, edit `root` in that file; if you no longer need them, delete the file"
             )
-        path = Path(f"{stem}_{next(numbers)}{SUFFIX}.yaml")
+        path = Path(f"{stem}_{next(numbers)}{suffix}.yaml")
     return path.stem
 
 

@@ -17,6 +17,7 @@ motion label mine_labels.csv --into clips                 import labels from a t
 motion train clips/ --student                             add a fast student, as one ONNX file
 motion train recordings/ --network                        add a video network, and a fast model
 motion export results/clips_model --format onnx           a network, or the model's student
+motion pretrain videos/ --method mosi                     a network from unlabelled videos
 motion export model.pt --format torchvision -o net.pth    a pretrained backbone
 motion extract flow videos/ -o out/                       optical flow images of any videos
 motion download ucf101                                    a dataset used in the papers
@@ -35,7 +36,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from pipelines.cli import download, evaluate, extract, label, make, recordings, train
+from pipelines.cli import download, evaluate, extract, label, make, pretrain, recordings, train
 from pipelines.cli.arguments import (
     add_backbone_option,
     add_machine_options,
@@ -49,7 +50,7 @@ from pipelines.cli.arguments import (
 from pipelines.inference.paths import (
     MODEL_CONFIG,
     check_model,
-    is_network_without_test,
+    only_embeds,
     video_paths,
 )
 from pipelines.io.atomic import explained_full_disk, write_bytes
@@ -189,6 +190,7 @@ def build_parser() -> argparse.ArgumentParser:
     add_backbone_option(export)
 
     label.add_command(commands)
+    pretrain.add_command(commands)
     extract.add_command(commands)
     download.add_command(commands)
     make.add_command(commands)
@@ -214,7 +216,7 @@ def main(args: argparse.Namespace) -> None:
     # Check the paths first: importing PyTorch takes seconds.
     if "model" in args:
         _check_order(args)
-        if not ("only_embeds" in args and is_network_without_test(Path(args.model))):
+        if not ("only_embeds" in args and only_embeds(args.model)):
             check_model(Path(args.model))
         # Each video gets one thread; further OpenBLAS threads would only busy-wait.
         os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")

@@ -73,12 +73,14 @@ class ReportOverlap(Arguments, kw_only=True):
     names: tuple[str, ...]  # config name of each source, in the order of `sources`
     splits: tuple[str, ...]  # the target's splits
     excluded_classes: tuple[tuple[str, ...], ...]  # classes excluded from each source
+    without_tests: tuple[str, ...] = ()  # sources from which `select_source` removes test clips
     out: Output
 
 
 def main(args: ReportOverlap) -> None:
     target = read_manifest(args.target)
     sources = dict(zip(args.names, map(read_manifest, args.sources), strict=True))
+    sources = {name: videos for name, videos in sources.items() if name not in args.without_tests}
     excluded = dict(zip(args.names, args.excluded_classes, strict=True))
     overlaps = find_overlaps(target, args.splits, sources, excluded)
     trained = [

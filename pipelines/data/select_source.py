@@ -10,10 +10,11 @@ from typing import Annotated, NamedTuple
 
 import msgspec
 
+from pipelines.data.held_out_videos import TestClips, leaking_videos
 from pipelines.data.manifest import ProbedVideo, read_manifest
 from pipelines.data.splits import videos_in_role, videos_in_share
 from pipelines.io.command import Arguments, Files, Output, log, run
-from pipelines.io.errors import DatasetError
+from pipelines.io.errors import DatasetError, listed
 from pipelines.io.parquet import read_rows, write_rows
 from pipelines.settings.datasets import SOURCE_ROLES
 
@@ -44,18 +45,24 @@ class PartConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     roles: tuple[str, ...] = SOURCE_ROLES  # roles to include
     exclude_classes: tuple[str, ...] = ()  # in the dataset's spelling; MotionFit, section 4.4
     percent: Annotated[int, msgspec.Meta(ge=1, le=100)] = 100  # percentage of videos to use
+    tested: TestClips | None = None  # test clips to leave out, see `leaking_videos`
+    root: str = ""  # the dataset's folder, if `tested` is set
 
 
 class SelectSource(Arguments):
     manifests: Files  # manifests of the contributing splits
     parts: tuple[PartConfig, ...]  # the selection from each manifest, in the same order
     out: Output
+    tested: Files = ()  # manifests with the test clips that parts leave out
 
 
 def main(args: SelectSource) -> None:
     labels: dict[str, str | None] = {}
     for path, part in zip(args.manifests, args.parts, strict=True):
-        labels |= {video.video_id: video.label for video in _select(path, part)}
+        videos = _select(path, part)
+        if part.tested:
+            videos = _without_tests(videos, part.root, args.tested, part.tested)
+        labels |= {video.video_id: video.label for video in videos}
     log.info("source: %d videos", len(labels))
     write_source(args.out, labels, args.stamp())
 
@@ -73,6 +80,26 @@ def _select(path: Path, part: PartConfig) -> list[ProbedVideo]:
             "source"
         )
     return selected
+
+
+def _without_tests(
+    videos: list[ProbedVideo], root: str, manifests: Files, tested: TestClips
+) -> list[ProbedVideo]:
+    clips = [clip for path in manifests for clip in read_manifest(path)]
+    leaking = leaking_videos(videos, root, clips, tested)
+    if len(leaking) == len(videos):
+        raise DatasetError(
+            f"{root}: expected videos to pretrain on, found only the test clips of {tested.root} "
+            "and their recordings; add others"
+        )
+    if leaking:
+        files = [video.path for video in videos if video.video_id in leaking]
+        log.info("left out: %s", ", ".join(files))
+        log.warning(
+            f"{len(files)} videos stay out of the pretraining, as test clips, their copies or "
+            f"their recordings: {listed(files, 3)}"
+        )
+    return [video for video in videos if video.video_id not in leaking]
 
 
 if __name__ == "__main__":

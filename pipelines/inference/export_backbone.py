@@ -7,12 +7,12 @@ from typing import Any
 
 import torch
 
-from pipelines.inference.pretrained import RULE, build_backbone, describe_input
 from pipelines.io.atomic import write_bytes, write_text
 from pipelines.io.errors import ConfigError
 from pipelines.io.written_files import check_output, has_signature
 from pipelines.models.backbones import NUM_CHANNELS, Backbone
-from pipelines.models.frameworks import COUNTERPARTS
+from pipelines.models.frameworks import COUNTERPARTS, libraries_with
+from pipelines.models.pretrained import RULE, build_backbone, describe_input
 from pipelines.models.weights import load_stored_model
 from pipelines.settings.clips import ClipConfig
 
@@ -30,7 +30,7 @@ def export_backbone(path: Path, library: str, out: Path, code: str | None = None
     check_output(out, _is_exported)
     stored = load_stored_model(path, RULE)
     name, modality = stored.meta.backbone, stored.meta.modality
-    libraries = [key for key, names in COUNTERPARTS.items() if name in names and modality == "rgb"]
+    libraries = libraries_with(name) if modality == "rgb" else []
     if library not in (*libraries, PROGRAM):
         raise ConfigError(
             f"{library} has {', '.join(COUNTERPARTS[library])} on RGB, but {path} is {name} on "

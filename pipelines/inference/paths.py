@@ -3,6 +3,7 @@
 import glob
 import logging
 import os
+import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -34,20 +35,44 @@ def predictions_of(run: Path) -> Path:
     return run / "test.parquet"
 
 
-def is_network_without_test(path: Path) -> bool:
-    """Return whether a path is a `model.pt` that can only embed, as that of a pretraining."""
-    return path.suffix == ".pt" and path.is_file() and not predictions_of(path.parent).is_file()
+def network_without_test(path: Path) -> Path | None:
+    """Return the `model.pt` at a path or in it, if it can only embed, as that of a pretraining."""
+    file = path / "model.pt" if path.is_dir() else path
+    if file.suffix == ".pt" and file.is_file() and not predictions_of(file.parent).is_file():
+        return file
+    return None
+
+
+def is_published_encoder(name: str) -> bool:
+    """Return whether this is an encoder's folder or hub name, unlike a typo in results/my_model."""
+    from pipelines.models.encoder_files import LICENCES, NAME_PATTERN
+
+    name = slashed(name)
+    if (config := Path(name, MODEL_CONFIG)).is_file():
+        content = config.read_bytes()
+        return b'"model_type"' in content and b'"weights_sha256"' not in content
+    is_name = re.fullmatch(NAME_PATTERN, name) and not Path(Path(name).parts[0]).exists()
+    return bool(is_name) and any(family in name.lower() for family in LICENCES)
+
+
+def only_embeds(name: str) -> bool:
+    return bool(network_without_test(Path(name))) or is_published_encoder(name)
 
 
 def check_model(path: Path) -> None:
     """Raise a ConfigError that lists nearby models if `path` is not a model."""
     folder = path if path.is_dir() else path.parent
     is_run = path.exists() and predictions_of(folder).is_file()
+    if is_published_encoder(str(path)):
+        raise ConfigError(
+            f"{path}: expected a model, found a published encoder. Use it with `motion embed` or "
+            "`motion search`, or create a model with `motion train`"
+        )
     if is_run or (path / MODEL_CONFIG).is_file():
         return
     if (folder / MODEL_CONFIG).is_file() and path.is_file():
         raise ConfigError(f"{path}: expected a model, found one of its files; use {folder}")
-    if is_network_without_test(path):
+    if network_without_test(path):
         raise ConfigError(
             f"{path}: expected a model, found a network without a tested classifier. Use it with "
             "`motion embed`, `motion search` or `motion export --format pt2`, or create a model "

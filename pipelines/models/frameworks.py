@@ -123,3 +123,7 @@ COUNTERPARTS: dict[str, dict[str, Counterpart]] = {
         ),
     },
 }
+
+
+def libraries_with(backbone: str) -> list[str]:
+    return [library for library, names in COUNTERPARTS.items() if backbone in names]

@@ -51,26 +51,43 @@ def select_split(plan: Plan, dataset: str, split: str) -> Stage:
 
 
 def select_source(plan: Plan, source: str) -> Stage:
-    datasets, entries = plan.datasets, parts(source)
-    settings = [
-        {
+    datasets, settings, splits, tested = plan.datasets, [], [], []
+    for entry in parts(source):
+        dataset = datasets.dataset_of_view(entry.name)
+        part = {
             "split": entry.split,
             "roles": entry.roles,
             "exclude_classes": datasets.excluded_classes(entry.name),
             "percent": entry.percent,
         }
-        for entry in entries
-    ]
-    splits = [f"{datasets.dataset_of_view(entry.name)}/splits/{entry.split}" for entry in entries]
-    return Stage({"parts": settings}, splits=splits)
+        if target := _tests_excluded_by(plan, entry.name):
+            labelled = plan.dataset(target)
+            recording = plan.settings.datasets[labelled].get("recording", "")
+            clips = {"root": plan.root(labelled), "splits": plan.splits(target)}
+            part |= {"root": plan.root(dataset), "tested": clips | {"recording": recording}}
+            tested += [f"{labelled}/splits/{split}" for split in plan.splits(target)]
+        settings.append(part)
+        splits.append(f"{dataset}/splits/{entry.split}")
+    # Only then, so that the settings of other sources stay as they are.
+    inputs = {"splits": splits, "tested": tested} if tested else {"splits": splits}
+    return Stage({"parts": settings}, "", **inputs)
+
+
+def _tests_excluded_by(plan: Plan, name: str) -> str:
+    """Return the target whose test clips a view leaves out; "" for other views and datasets."""
+    return str(plan.settings.views.get(name, {}).get("exclude_tests_of", ""))
 
 
 def report_overlap(plan: Plan, target: str) -> Stage:
     has_source, target = not target.endswith(NO_SOURCE), target.removesuffix(NO_SOURCE)
     entries = plan.settings.targets[target]["source"] if has_source else []
-    excluded = [plan.datasets.excluded_classes(parse_entry(entry).name) for entry in entries]
+    names = [parse_entry(entry).name for entry in entries]
+    excluded = [plan.datasets.excluded_classes(name) for name in names]
+    settings = {"names": entries, "splits": plan.splits(target), "excluded_classes": excluded}
+    if clean := [entry for entry in entries if _tests_excluded_by(plan, parse_entry(entry).name)]:
+        settings["without_tests"] = clean
     return Stage(
-        {"names": entries, "splits": plan.splits(target), "excluded_classes": excluded},
+        settings,
         dataset=plan.dataset(target),
         sources=plan.datasets.in_target(target) if has_source else [],
     )

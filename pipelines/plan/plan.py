@@ -57,6 +57,7 @@ class Plan:
         self.stages = Stages()
         self.missing_rows: dict[str, dict[str, None]] = {}  # Unmeasurable, by "table: reason".
         self.rows: dict[str, RowSettings] = {}  # The rows that are measured, by "result/row".
+        self.row_names: dict[str, str] = {}  # By the hash of their fine-tuning or test.
         self._files_by_key = files_by_key or {}
         self._warned_schedules: set[ScheduleConfig] = set()
 

@@ -22,7 +22,7 @@ from pipelines.plan.job import Job, PlanFunction, Snakemake, Wildcards
 from pipelines.plan.own_tables import PAGES, name_pattern
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import FOLDERS, SETTINGS, SETTINGS_FOLDER, Stage, new_input, scratch_file
-from pipelines.settings.methods import FEATURE_ROWS, ROWS_WITHOUT_NETWORK, STUDENT
+from pipelines.settings.methods import FEATURE_ROWS, PAPER_METHODS, ROWS_WITHOUT_NETWORK, STUDENT
 
 NAME = "[a-z][a-z0-9_]*"
 LABELS = rf"{NAME}\.[a-z0-9_]+"
@@ -87,6 +87,8 @@ def wildcard_patterns(
         "run": "(training|pretraining|evaluation)/.+",
         "artifact": artifacts.PATTERN,
         "images": "|".join(artifacts.IMAGES),
+        "pool": NAME,
+        "pretext": "|".join(PAPER_METHODS),
         "role": "test|validation",
         "labelled": "labelled|unlabelled|student",
         **dict.fromkeys(["seed", "num_clusters", "fold"], r"\d+"),

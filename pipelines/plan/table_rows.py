@@ -18,6 +18,7 @@ from pipelines.plan.networks import backbone_from
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import runs, unavailable
 from pipelines.plan.scope import PAPER_SOURCE, has_papers_settings
+from pipelines.plan.stage import ADDRESS
 from pipelines.settings.datasets import parse_entry, with_share
 from pipelines.settings.layers import Change
 from pipelines.settings.load import DEFAULT_BASE, methods_of
@@ -111,6 +112,9 @@ def row_config(
             ]
     if resolved.settings and planned:
         plan.rows[f"{result}/{name}"] = resolved.settings
+    if about.layout not in BY_METHOD and row.name != row.method:
+        for address in ADDRESS.findall(" ".join(run.predictions + run.model for run in planned)):
+            plan.row_names.setdefault(address, row.name)
     return {
         "name": name,
         "method": row.method,
@@ -307,7 +311,10 @@ def _encoder(plan: Plan, target: str) -> str:
 
 def _encoder_unavailable(plan: Plan, encoder: str) -> str:
     if needs_download(plan, encoder):
-        return f"a dry run does not download {encoder}; a real run plans these rows too"
+        return (
+            f"a dry run does not download {encoder}; a real run plans these rows if it is "
+            "V-JEPA 2 or VideoMAE"
+        )
     return encoder_files.why_frozen_only(encoder)
 
 

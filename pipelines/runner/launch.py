@@ -9,7 +9,7 @@ from typing import NoReturn
 
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import NAME, is_installed, origin, project_folder
-from pipelines.io.system import command_line, replace_process
+from pipelines.io.system import command_line, replace_process, run_in_foreground
 
 START = (sys.executable, "-m", "pipelines.runner.start")
 # Options of `motion train --force`: every rule that reads clips or fits a model. --forceall
@@ -25,6 +25,12 @@ RETRAIN = (
 def run_here(options: Sequence[str]) -> NoReturn:
     """Replace this process with the workflow, so that Ctrl-C and `kill` reach it."""
     replace_process(command(options), environment())
+
+
+def run_or_exit(options: Sequence[str]) -> None:
+    """Run the workflow; if it fails, exit with its code, since it has printed the cause."""
+    if exit_code := run_in_foreground(command(options), environment()):
+        sys.exit(exit_code)
 
 
 def command(options: Sequence[str]) -> list[str]:

@@ -56,7 +56,7 @@ def _offline_presets(layers: list[Section], targets: set[str], where: str) -> li
     """
     if any(Path("results/looks").glob("*/encoder.safetensors")):
         return []
-    config, settings = _read_quietly(layers)
+    config, settings = read_quietly(layers)
     offline, edits = [], config.get("presets") or {}
     for name in sorted(targets & {*settings.targets}):
         preset, dataset = (settings.targets[name][key] for key in ("preset", "dataset"))
@@ -89,7 +89,7 @@ def check_student(layer: Section, target: str) -> None:
     from pipelines.pretraining.fetch_image_network import unavailable  # slow to load
 
     check_commands(["pipelines.student.export_student", "pipelines.student.train_student"])
-    _, settings = _read_quietly([layer])
+    _, settings = read_quietly([layer])
     network = settings.presets[settings.targets[target]["preset"]]["image_teacher"]["network"]
     try:
         if not any(Path("results/image_teacher/network").glob("*/network.safetensors")):
@@ -98,7 +98,7 @@ def check_student(layer: Section, target: str) -> None:
         raise unavailable(network, error) from error
 
 
-def _read_quietly(layers: list[Section]) -> tuple[Section, Settings]:
+def read_quietly(layers: list[Section]) -> tuple[Section, Settings]:
     with without_warnings():
         config = combined([*default_layers(), *layers])
         return config, read_settings(config, project_folder() / "workflow")

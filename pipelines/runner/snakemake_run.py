@@ -429,6 +429,7 @@ class SnakemakeRun:
             Console(stderr=True),
             lambda: {job.jobid for job in single_jobs(self._workflow.scheduler.running)},
             self._log.failures.last_reason,
+            self._plan.row_names,
         )
         self._log.show_with(terminal)
         had_tokens = forcing.TOKENS.exists()

@@ -16,6 +16,7 @@ from itertools import islice
 from pathlib import Path
 from statistics import mean, median
 from threading import Event, Thread, Timer
+from types import MappingProxyType
 from typing import Any
 
 from rich.console import Console, Group, RenderableType
@@ -245,8 +246,10 @@ class Terminal(logging.Handler):
         console: Console,
         running: Callable[[], Collection[int]],
         reason: Callable[[int], str],
+        row_names: Mapping[str, str] = MappingProxyType({}),
     ) -> None:
         super().__init__()
+        self._row_names = row_names
         self.console = console
         # While a run is being stopped, its messages are not shown.
         self.is_stopping = False
@@ -364,6 +367,8 @@ class Terminal(logging.Handler):
         if not fields["output"]:
             return
         job = RunningJob(fields["rule_name"], fields["wildcards"], Path(fields["log"][0]))
+        if row := self._row_names.get(fields["wildcards"].get("stage", "")):
+            job.name += f", row {row}"
         self._jobs[fields["jobid"]] = job
         self._most_at_once = max(self._most_at_once, len(self._jobs))
         self._waiting[job.rule] -= 1

@@ -116,7 +116,10 @@ class ViewConfig(Config):
     dataset: str
     # Classes to exclude, or a text file with one per line; labels are used for nothing else. The
     # view kinetics400_without_ucf101 is built in (MotionFit, section 4.4).
-    exclude_classes: Annotated[str, Meta(min_length=1)] | tuple[str, ...]
+    exclude_classes: Annotated[str, Meta(min_length=1)] | tuple[str, ...] = ()
+    # The target whose source this view is. Leaves out the copies of its test clips, and the videos
+    # that are named like their groups; `motion pretrain --labelled` sets it.
+    exclude_tests_of: str = ""
 
 
 class SweepConfig(Config):

@@ -411,6 +411,11 @@ def _check_target(name: str, target: Section, settings: Settings) -> None:
         f"{key_path}.teacher_labels.dataset", target["teacher_labels"]["dataset"], settings.datasets
     )
     _check_source(f"{key_path}.source", target["source"], settings)
+    for view in (parse_entry(entry).name for entry in target["source"]):
+        if (tested := settings.views.get(view, {}).get("exclude_tests_of")) not in (None, "", name):
+            raise ConfigError(
+                f"{key_path}.source: the view {view} is for the target {tested}; define another one"
+            )
 
 
 def _check_methods(key_path: str, target: Section, methods: tuple[str, ...]) -> None:

@@ -105,3 +105,8 @@ METHOD_NAMES = {
 def method_name(method: str) -> str:
     """Return a method's display name; user-defined recipes keep their own."""
     return METHOD_NAMES.get(method, method.replace("_", " "))
+
+
+# The choices of `motion pretrain`, and the end of the name of its settings file and target.
+PAPER_METHODS = ("mosi", "modist", "video_la_idt", "motionfit")
+PRETRAIN_SUFFIX = "_pretrain"

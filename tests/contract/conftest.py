@@ -25,6 +25,7 @@ FILES = (
     "results/smoke_verdicts.html",
     "results/smoke_table3.tex",
     "results/smoke_all_tables.md",
+    "results/smoke_modist/model.pt",
     "results/rates_sweep.csv",
     "results/days.html",
     "results/events/days/days.html",
@@ -69,6 +70,7 @@ BASE = {
     },
     "targets": {
         "smoke": {"methods": ["random"], "compare": ["random", "motion_histogram"]},
+        "smoke_pretrain": {"dataset": "demo_smoke", "preset": "smoke"},
         "days": {"network": True},
     },
     "presets": {"cpu": {"video_network": {"num_folds": 2, "schedule": {"length": 5}}}},

@@ -47,6 +47,7 @@ IGNORED = ("top1", "num_iterations", "inertia", "diagnostics", "vector diagnosti
 UNCOMPARED = (
     *("pretrain", "export_student", "train_network"),
     *("learn_fast_detector", "export_fast_model"),
+    "export_network",  # It copies a network.
     "extract_images",  # It only compresses the frames, flow and edges that are compared here.
 )
 

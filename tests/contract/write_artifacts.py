@@ -104,6 +104,7 @@ ARTIFACTS = {
     "digests of its runs' files": ("learn_classifiers.out", ""),
     "detections, for join_events": ("search_recording.out", ""),
     "events and time budget, as from motion find": ("join_events.*", ""),
+    "the preset's section frames": ("export_network.frames_file", ""),
     "weights": ("*.safetensors *.onnx", ""),
     "report": ("*.md *.html *.tex", ""),
 }

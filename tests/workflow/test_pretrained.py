@@ -9,8 +9,11 @@ import torch
 
 from pipelines import load_backbone
 from pipelines.cli.main import build_parser, main
-from pipelines.inference.pretrained import load_embedder
+from pipelines.features.frozen_encoder import FrozenEncoder
+from pipelines.inference.embedders import load_network
+from pipelines.inference.paths import is_published_encoder
 from pipelines.io.errors import ConfigError
+from tests.encoders import write_encoder
 from tests.workflow.workspace import REPOSITORY
 
 pytestmark = pytest.mark.slow
@@ -35,7 +38,7 @@ def test_embed_the_module_and_the_export_agree(model, tmp_path, make_video, caps
     motion("export", model, "--format", "pt2", "-o", "backbone.pt2")
 
     assert other.name in capsys.readouterr().out
-    (network,) = load_embedder(model, "cpu", None).members
+    (network,) = load_network(model, "cpu", None).members
     with network.open(video) as reader:
         clips = network.clips(map(network.to_buffered, reader), reader.fps)
     with torch.no_grad():
@@ -66,3 +69,20 @@ def test_the_manuals_fine_tuning_changes_the_backbone(model):
 
     pairs = zip(names["backbone"].parameters(), load_backbone(model).parameters(), strict=True)
     assert not any(torch.equal(*pair) for pair in pairs)
+
+
+@pytest.mark.parametrize("kind", ["dinov2", "xclip"])
+def test_a_published_encoder_embeds_without_training(tmp_path, make_video, monkeypatch, kind):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("OPENBLAS_NUM_THREADS", "1")
+    encoder, video = write_encoder(tmp_path / "encoder", kind), make_video(tmp_path / "a.avi")
+
+    motion("embed", encoder, video, "-o", "features.parquet")
+
+    mean = FrozenEncoder(str(encoder), torch.device("cpu")).encode_file(video).mean(0, np.float32)
+    embedding = pd.read_parquet("features.parquet")["embedding"][0]
+    np.testing.assert_allclose(embedding, mean / np.linalg.norm(mean), atol=1e-5)
+    assert is_published_encoder("facebook/dinov2-small")
+    assert not is_published_encoder("results/clips_modl")
+    with pytest.raises(ConfigError, match="motion embed"):
+        motion("predict", encoder, video)

@@ -127,6 +127,25 @@ def test_rows_have_readable_and_distinct_names_in_latex(plan_with):
     assert all(len({*by_row.values()}) == len(by_row) for by_row in names.values())
 
 
+def test_latex_names_a_row_with_its_own_backbone_by_that(plan_with):
+    timm = "{name: timm, method: random, changes: {backbones.appearance: 'net.py:Net'}}"
+    gru = "{name: gru, method: mosi, changes: {backbones.appearance: 'net.py:Gru'}}"
+    plan = plan_with({"mine": f"title: mine\nrows: [{timm}, {gru}]"})
+
+    names = build_latex_table(plan, "smoke", "mine").settings["names"]
+
+    assert names == {"timm": "timm", "gru": "MoSI, gru"}
+
+
+@pytest.mark.slow
+def test_progress_lines_can_name_a_row(plan_with):
+    plan = plan_with({"mine": TABLE})
+
+    (run,) = rows(plan, "mine")[0]["runs"]
+
+    assert {plan.row_names[run[file].split("/")[2]] for file in ("model", "predictions")} == {"a"}
+
+
 def test_a_retrieval_protocol_never_reports_the_accuracy_of_fine_tuning(plan_with):
     with pytest.raises(ConfigError, match=r"row a.*recall_1"):
         rows(plan_with({"mine": TABLE + "protocol: motionfit_retrieval"}), "mine")

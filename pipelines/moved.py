@@ -25,6 +25,7 @@ FOLDERS = {
 SPLIT_OFF = {
     ("annotations", "studies"): "coding_passes corrections precedence repeated_observations",
     ("annotations", "tracks"): "track_alignment track_files track_store track_tables tracks",
+    ("classifiers", "evaluation"): "classify_vectors",
     ("classifiers", "features"): "describe_looks describe_motion encode_videos fetch_encoder "
     "frozen_encoder motion_grid motion_volume",
     ("data", "data.own"): "class_folders clip_columns recording_summary recording_tracks "
@@ -36,12 +37,14 @@ SPLIT_OFF = {
     ("events", "tracks"): "aligned_tracks track_check",
     ("events", "features"): "motion_windows",
     ("events", "observations"): "compare_observers metrics time_budget",
+    ("inference", "models"): "export_backbone",
     ("inference", "runner"): "installation",
     ("labelling", "studies"): "earlier_reviews update_review",
     ("plan", "runner"): "clean explanations legacy list_stale machine snakemake_run start terminal",
     ("trajectories", "flow"): "farneback farneback_kernel",
     ("web_pages", "labelling"): "ask_about_recordings choose_clips label_clips labelled_clips "
     "local_server",
+    ("web_pages", "reports"): "build_table5_page clips",
 }
 # Former module name -> current name, or several names if the module was split.
 MODULES = {
@@ -69,7 +72,6 @@ MODULES = {
     "data.video_files": "video.video_files",
     "descriptors.classifiers": "classifiers.methods",
     "descriptors.motion_similarity": "classifiers.motion_match classifiers.motion_similarity",
-    "evaluation.classify_vectors": "classifiers.classify_vectors",
     "evaluation.comparison": "tables.compare_methods",
     "evaluation.detect_actions": "action_boxes.detect_actions",
     "evaluation.detection_store": "action_boxes.detection_store",

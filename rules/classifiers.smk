@@ -189,6 +189,6 @@ rule classify_vectors:
     params:
         settings=settings_of(classifiers.classify_vectors),
     shell:
-        "python -m pipelines.classifiers.classify_vectors {params.settings}"
+        "python -m pipelines.evaluation.classify_vectors {params.settings}"
         " --manifest {input.manifest} --index {input.index} --vectors {input.vectors}"
         " --out {output.out}"

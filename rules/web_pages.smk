@@ -42,7 +42,7 @@ rule build_table5_page:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.web_pages.build_table5_page {input.settings} --table {input.table}"
+        "python -m pipelines.reports.build_table5_page {input.settings} --table {input.table}"
         " --runs {input.runs} --counts {input.counts} --overlap {input.overlap}"
         " --out {output.out}"
 

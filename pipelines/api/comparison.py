@@ -189,7 +189,8 @@ def _write(
     content: Mapping[str, object],
 ) -> None:
     # These are slow to load.
-    from pipelines.web_pages.clips import rendered
+    from pipelines.reports.clips import rendered
+    from pipelines.web_pages import TEMPLATES
     from pipelines.web_pages.total_plots import plot_agreement
     from pipelines.web_pages.totals_section import render_totals
 
@@ -208,7 +209,7 @@ def _write(
             "titles": TITLES,
             "rows": cells,
         }
-        files[report] = rendered("agreement.html", content).encode()
+        files[report] = rendered(TEMPLATES / "agreement.html", content).encode()
     write_files(files)
 
 

@@ -13,11 +13,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, Self
 import numpy as np
 from numpy.typing import NDArray
 
+from pipelines.evaluation.margins import as_probabilities as as_probabilities
+from pipelines.evaluation.margins import class_margins as class_margins
 from pipelines.features.motion_grid import MOTION
 from pipelines.io.arrays import Arrays, DoubleArray, FloatArray, IntArray
 
 if TYPE_CHECKING:
-    from sklearn.base import ClassifierMixin
+    pass
 
 # Number of cross-validation folds if videos are not grouped by recording.
 NUM_PARTS = 3
@@ -75,18 +77,6 @@ class FeatureClassifier(TrainedClassifier, Protocol):
         """Rebuild a classifier from its `arrays`."""
 
 
-def class_margins(
-    svm: "ClassifierMixin", features: NDArray[np.floating], num_classes: int
-) -> NDArray[np.float64]:
-    """Return decision values (V, K), with minus infinity for classes without training videos."""
-    values = np.asarray(svm.decision_function(features))
-    if values.ndim == 1:  # A binary SVM returns only the second class's value.
-        values = np.stack([-values, values], axis=1)
-    margins = np.full((len(features), num_classes), -np.inf)
-    margins[:, svm.classes_] = values
-    return margins
-
-
 def held_out_folds(
     labels: Sequence[object], groups: Sequence[str], max_folds: int
 ) -> list[tuple[IntArray, IntArray]]:
@@ -123,12 +113,6 @@ def _folds(
     # scikit-learn warns about classes with fewer videos than folds, and may leave a fold empty.
     with warnings.catch_warnings(action="ignore"):
         return [fold for fold in folds.split(labels, labels, groups) if all(map(len, fold))]
-
-
-def as_probabilities(margins: NDArray[np.float64]) -> FloatArray:
-    """Return the softmax of decision values (V, K), without calibration."""
-    weights = np.exp(margins - margins.max(axis=1, keepdims=True))
-    return np.asarray(weights / weights.sum(axis=1, keepdims=True), np.float32)
 
 
 def raised(probabilities: NDArray[np.floating], power: float) -> FloatArray:

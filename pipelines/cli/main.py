@@ -339,7 +339,7 @@ def _export_backbone(args: argparse.Namespace) -> None:
             f"--format {args.format}: expected one model.pt from results/ and -o with the output "
             f"file, found {command_line(args.models)}{'' if args.out else ' and no -o'}"
         )
-    from pipelines.inference.export_backbone import export_backbone
+    from pipelines.models.export_backbone import export_backbone
 
     description = export_backbone(path, args.format, args.out, args.backbone)
     print_line(f"{args.out}: {description} describes the architecture and its input")

@@ -21,8 +21,8 @@ from pipelines.labelling.playback import Playback
 from pipelines.labelling.playlist import Playlist, PlaylistItem
 from pipelines.labelling.saved_progress import RecordingProgress, load_progress, save_progress
 from pipelines.labelling.sprite_sheets import LAYOUTS
+from pipelines.reports.clips import rendered
 from pipelines.studies.event_labels import Entry, MarkClasses
-from pipelines.web_pages.clips import rendered
 
 MAX_DOUBLINGS = 6
 MARK_TITLE = "marked time"

@@ -45,6 +45,7 @@ from pipelines.io.errors import (
 from pipelines.io.system import command_line
 from pipelines.io.threads import num_processors
 from pipelines.labelling.local_server import Handler, as_json, decoded, serve
+from pipelines.reports.clips import rendered
 from pipelines.settings.datasets import CsvOptions
 from pipelines.studies.study_time import review_times
 from pipelines.tracks.crops import by_subject, required_tracks
@@ -52,7 +53,6 @@ from pipelines.tracks.recording_times import read_timeline
 from pipelines.video.container import video_seconds
 from pipelines.video.decoding import VideoReader
 from pipelines.video.film_strip import encode_strip, spread
-from pipelines.web_pages.clips import rendered
 from pipelines.web_pages.recording_timelines import MIN_PREVIEW_SECONDS, when
 
 PREVIEW_SIZE = (360, 480)  # height, width in px

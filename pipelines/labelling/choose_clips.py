@@ -13,7 +13,7 @@ from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import command_line, relative
 from pipelines.labelling.active_learning import most_useful
-from pipelines.web_pages.clips import Clips, DatasetConfig, rendered, run_again
+from pipelines.reports.clips import Clips, DatasetConfig, rendered, run_again
 
 NUM_CLIPS = 20
 # Maximum number of clips in the pairwise similarity matrix; larger datasets are subsampled.

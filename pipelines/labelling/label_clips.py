@@ -20,9 +20,9 @@ from pipelines.io.system import command_line
 from pipelines.labelling.active_learning import Answer, Described, Learned, change, learn
 from pipelines.labelling.labelled_clips import ClipFolder, labelled_elsewhere
 from pipelines.labelling.local_server import OPENING, Handler, as_json, decoded, serve
+from pipelines.reports.clips import rendered
 from pipelines.studies.annotation_files import USUAL_TABLE
 from pipelines.video.film_strip import film_strip
-from pipelines.web_pages.clips import rendered
 
 PREVIEW_SIZE = (324, 432)  # height and width of a preview in px
 # Previews cached in memory, about 100 kB each.

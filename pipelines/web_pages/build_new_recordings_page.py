@@ -23,7 +23,8 @@ from pipelines.observations.review_methods import describe_methods
 from pipelines.observations.scored_recording import ScoredRecording
 from pipelines.observations.time_budget import time_budget
 from pipelines.observations.variables import ByVariable
-from pipelines.web_pages.clips import rendered
+from pipelines.reports.clips import rendered
+from pipelines.web_pages import TEMPLATES
 from pipelines.web_pages.ethogram import Lane, Timeline, clock
 from pipelines.web_pages.recording_names import SharedPaths
 from pipelines.web_pages.recording_timelines import film, shared_parts
@@ -155,7 +156,7 @@ def _report(
             for recording in recordings
         ],
     }
-    return rendered("new_recordings.html", content)
+    return rendered(TEMPLATES / "new_recordings.html", content)
 
 
 def _describe_parts(recording: ScoredRecording, paths: SharedPaths) -> list[str]:

@@ -20,13 +20,13 @@ from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import listed
 from pipelines.io.parquet import read_stamp
 from pipelines.io.system import command_line
+from pipelines.reports.clips import Clips, DatasetConfig, make_again, rendered, run_again
 from pipelines.settings.methods import FEATURE_ROWS, LEARN_UNLABELLED, method_name
 from pipelines.student.comparison import StudentComparison
 from pipelines.tables.compare_methods import Compared, MethodConfig, read_comparison
 from pipelines.tables.publication import leak_notes
 from pipelines.video.probed_files import Problem, read_problems
-from pipelines.web_pages import findings
-from pipelines.web_pages.clips import Clips, DatasetConfig, make_again, rendered, run_again
+from pipelines.web_pages import TEMPLATES, findings
 from pipelines.web_pages.previous_score import Score, since_last_time
 
 NUM_EXAMPLES = 5
@@ -98,7 +98,7 @@ def main(args: BuildPage) -> None:
     )
     score = Score(content["num_labels"], chosen.top1)
     content["last_time"] = since_last_time(args.out, score)
-    write_text(args.out, rendered("page.html", content))
+    write_text(args.out, rendered(TEMPLATES / "page.html", content))
     log.info("%s: %.1f MB", args.out, args.out.stat().st_size / 1e6)
 
 

@@ -38,7 +38,8 @@ from pipelines.io.scores import score_text
 from pipelines.observations import metrics
 from pipelines.observations.independence import Cell
 from pipelines.observations.totals import pair_totals
-from pipelines.web_pages.clips import rendered
+from pipelines.reports.clips import rendered
+from pipelines.web_pages import TEMPLATES
 from pipelines.web_pages.ethogram import Lane, Timeline
 from pipelines.web_pages.previous_detector import compare_with_previous
 from pipelines.web_pages.recording_timelines import film, shared_parts, when
@@ -117,7 +118,7 @@ def main(args: BuildRecordingPage) -> None:
         "tracks": track_stills(args.root, [one.path for one in shown], track_use.landmarks),
         "mistakes": mistakes(args.root, tested),
     }
-    write_text(args.out, rendered("recordings.html", content))
+    write_text(args.out, rendered(TEMPLATES / "recordings.html", content))
     log.info("%s: %.1f MB", args.out, args.out.stat().st_size / 1e6)
 
 

@@ -14,7 +14,8 @@ from pipelines.annotations.timed_events import BACKGROUND
 from pipelines.data.manifest import Video
 from pipelines.data.own.scene_groups import lack_groups, scene_of, scenes_text
 from pipelines.io.errors import listed
-from pipelines.io.scores import rounded_score, score_text
+from pipelines.io.scores import rounded_score
+from pipelines.reports.clips import percent as percent
 from pipelines.tables.compare_methods import Compared
 
 # Warn if the confidence interval extends more percentage points than this to one side.
@@ -30,10 +31,6 @@ class ClassResult(NamedTuple):
     clips: int  # number of test clips
     right: float  # recall in percent
     mistaken: str  # the class predicted in more than half of the errors; "" for none
-
-
-def percent(value: float) -> str:
-    return f"{score_text(value)}\u00a0%"
 
 
 def class_results(predictions: pd.DataFrame) -> list[ClassResult]:

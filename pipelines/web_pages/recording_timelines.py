@@ -13,6 +13,7 @@ from pipelines.annotations.timed_events import Event, PlacedVideo
 from pipelines.classifiers.calibration import stated_percent
 from pipelines.events.decoding import DetectedEvent
 from pipelines.io.threads import in_order, num_processors
+from pipelines.reports.clips import encoded, rendered
 from pipelines.video.decoding import TimedFrame
 from pipelines.video.film_strip import (
     MAX_SECONDS,
@@ -22,7 +23,7 @@ from pipelines.video.film_strip import (
     still_within,
 )
 from pipelines.video.tracker_names import is_track_file
-from pipelines.web_pages.clips import encoded, rendered
+from pipelines.web_pages import TEMPLATES
 from pipelines.web_pages.ethogram import (
     UNREVIEWED_COLOUR,
     Timeline,
@@ -54,7 +55,10 @@ def shared_parts(
         "svg": draw_ethograms(timelines, colours),
     }
     templates = {"style": "recording_pages.css", "ethograms": "recording_timelines.html"}
-    return {name: Markup(rendered(template, content)) for name, template in templates.items()}
+    return {
+        name: Markup(rendered(TEMPLATES / template, content))
+        for name, template in templates.items()
+    }
 
 
 def _ethogram(timeline: Timeline, classes: Sequence[str]) -> dict[str, object]:

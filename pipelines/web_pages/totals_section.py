@@ -6,7 +6,8 @@ from markupsafe import Markup
 
 from pipelines.observations import totals
 from pipelines.observations.independence import Units
-from pipelines.web_pages.clips import rendered
+from pipelines.reports.clips import rendered
+from pipelines.web_pages import TEMPLATES
 from pipelines.web_pages.total_plots import plot_agreement
 
 
@@ -20,4 +21,4 @@ def render_totals(paired: Sequence[totals.PairedTotal], units: Units, difference
         "verdicts": totals.VERDICTS,
         "svg": plot_agreement(paired, rows, difference),
     }
-    return Markup(rendered("totals.html", content) if rows else "")
+    return Markup(rendered(TEMPLATES / "totals.html", content) if rows else "")

@@ -6,11 +6,11 @@ from pathlib import Path
 import numpy as np
 
 from pipelines.io.errors import DatasetError, UnreadableVideoError
+from pipelines.reports.clips import encoded
 from pipelines.tracks.aligned_tracks import AlignedTracks, read_aligned_tracks
 from pipelines.tracks.track_files import find_track_files
 from pipelines.video.film_strip import encode_strip, still
 from pipelines.video.tracker_names import is_track_file
-from pipelines.web_pages.clips import encoded
 from pipelines.web_pages.ethogram import clock
 
 NUM_STILLS = 4

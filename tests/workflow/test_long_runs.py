@@ -13,8 +13,8 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from pipelines.inference.export_backbone import export_backbone
 from pipelines.io.progress import RESUMED
+from pipelines.models.export_backbone import export_backbone
 from pipelines.plan.kept_checkpoints import NORMALISATION
 from pipelines.runner.clean import clean
 from pipelines.settings.sections import merged

@@ -4,9 +4,9 @@ from pathlib import Path
 import pytest
 import torch
 
-from pipelines.inference.export_backbone import export_backbone
 from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError
+from pipelines.models.export_backbone import export_backbone
 from pipelines.models.heads import build_classifier, trainable_stages
 from pipelines.models.weights import ModelMeta, load_classifier, save_model
 from pipelines.pretraining.import_weights import load_weights

@@ -15,10 +15,10 @@ from pipelines.data.report_overlap import OVERLAP_SCHEMA
 from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.io.parquet import write_table
 from pipelines.labelling import choose_clips
+from pipelines.reports.clips import DatasetConfig
 from pipelines.tables.compare_methods import MethodConfig, compare, write_comparison
 from pipelines.video.probed_files import Problem, write_problems
 from pipelines.web_pages import build_page
-from pipelines.web_pages.clips import DatasetConfig
 from tests.browser import Browser
 from tests.commands import run_command
 

@@ -17,6 +17,7 @@ from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.parquet import read_table
 from pipelines.io.provenance import project_folder
+from pipelines.reports.clips import Clips, DatasetConfig, encoded, rendered
 from pipelines.settings.methods import REFERENCE_ROWS
 from pipelines.tables.counts import Counts, estimate, paired, score_interval
 from pipelines.tables.counts_store import TableCounts, read_counts
@@ -26,7 +27,6 @@ from pipelines.tables.runs_store import RUNS_SCHEMA
 from pipelines.tables.scope import for_display, shared_remarks, split_published, without_remarks
 from pipelines.training.history_store import read_history
 from pipelines.video.film_strip import encode_strip, film_strip, spread
-from pipelines.web_pages.clips import Clips, DatasetConfig, encoded, rendered
 
 NUM_CLUSTERS = 4
 NUM_MEMBERS = 5

@@ -1,6 +1,6 @@
 import numpy as np
 
-from pipelines.web_pages.clips import GRID_PX, trails
+from pipelines.reports.clips import GRID_PX, trails
 
 
 def test_points_follow_the_flow():

@@ -4,9 +4,9 @@ import numpy as np
 import pytest
 from sklearn.svm import LinearSVC
 
-from pipelines.classifiers import classify_vectors
-from pipelines.classifiers.classify_vectors import svm_margins
-from pipelines.classifiers.feature_classifier import as_probabilities
+from pipelines.evaluation import classify_vectors
+from pipelines.evaluation.classify_vectors import svm_margins
+from pipelines.evaluation.margins import as_probabilities
 from pipelines.evaluation.prediction_store import read_predictions
 from pipelines.settings.motion import FisherConfig
 from pipelines.trajectories.encode_fisher import VectorWriter, draw_sketch

@@ -23,7 +23,6 @@ from pipelines.io.system import command_line
 from pipelines.settings.target_names import plain_name
 from pipelines.video.decoding import FlowArray, VideoReader
 from pipelines.video.film_strip import NUM_FRAMES, encode_strip, film_strip, first_frames, spread
-from pipelines.web_pages.findings import percent
 
 # Length of the point tracks in frames: 1.2 seconds.
 TRACK_STEPS = 15
@@ -164,6 +163,10 @@ def make_again(config_files: Sequence[str], *pages: str) -> str:
     """Return the `motion make` command that rebuilds reports; it accepts Snakemake's options."""
     given = ["--configfile", *config_files] if config_files else []
     return command_line(["motion", "make", *(f"results/{page}.html" for page in pages), *given])
+
+
+def percent(value: float) -> str:
+    return f"{score_text(value)}\u00a0%"
 
 
 def encoded(image: bytes) -> str:

@@ -17,8 +17,8 @@ from scipy.linalg import eigh
 from sklearn.exceptions import ConvergenceWarning
 from sklearn.svm import LinearSVC
 
-from pipelines.classifiers.feature_classifier import as_probabilities, class_margins
 from pipelines.data.labelled_videos import read_labelled_videos, scored_videos
+from pipelines.evaluation.margins import as_probabilities, class_margins
 from pipelines.evaluation.prediction_store import PredictionRow, top1_percent, write_predictions
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Arguments, Files, Output, log, run

@@ -41,7 +41,10 @@ setup(
     packages=[*find_packages(include=["pipelines*"]), *(f"pipelines.{name}" for name in FOLDERS)],
     package_dir={f"pipelines.{name}": name for name in FOLDERS},
     # Templates and tables are stored beside the modules that read them.
-    package_data={"pipelines": ["*/*"], **{f"pipelines.{name}": ["**/*"] for name in FOLDERS}},
+    package_data={
+        "pipelines": ["*/*", "labs/*/*"],
+        **{f"pipelines.{name}": ["**/*"] for name in FOLDERS},
+    },
     options={"build": {"build_base": BUILD.name}},
     cmdclass={"build_py": BuildWithCommit, "sdist": SdistWithCommit},
 )

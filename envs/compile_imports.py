@@ -14,7 +14,7 @@ MODULES = (
     [
         *("snakemake.cli", "snakemake.workflow", "pipelines.runner.snakemake_run"),
         *("pipelines.cli.main", "pipelines.flow.tvl1", "pipelines.clustering.fit_clusters"),
-        *("pipelines.classifiers.learn_classifiers", "pipelines.reports.build_table5_page"),
+        *("pipelines.labs.classifiers.learn_classifiers", "pipelines.reports.build_table5_page"),
         "matplotlib.pyplot",
     ],
 )

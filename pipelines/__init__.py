@@ -16,17 +16,17 @@ from pipelines import moved
 from pipelines.io.version import __version__
 
 if TYPE_CHECKING:
-    from pipelines.api.budgets import time_budget
-    from pipelines.api.comparison import agreement
-    from pipelines.api.detection import find_events
     from pipelines.artifacts.index_artifact import load_artifact
     from pipelines.artifacts.readers import Artifact
     from pipelines.cli.evaluate import evaluate
     from pipelines.cli.train import train
-    from pipelines.inference.model import Model, Prediction
-    from pipelines.inference.model_folder import load_model
-    from pipelines.inference.score_clips import Evaluation
     from pipelines.io.errors import PipelineError, UnreadableVideoError
+    from pipelines.labs.api.budgets import time_budget
+    from pipelines.labs.api.comparison import agreement
+    from pipelines.labs.api.detection import find_events
+    from pipelines.labs.inference.model import Model, Prediction
+    from pipelines.labs.inference.model_folder import load_model
+    from pipelines.labs.inference.score_clips import Evaluation
     from pipelines.models.pretrained import load_backbone
     from pipelines.tables.gains import paired_gains
 
@@ -51,19 +51,19 @@ __all__ = [
 # Imported lazily, since some of these modules are slow to load.
 _MODULES = {
     "Artifact": "artifacts.readers",
-    "Evaluation": "inference.score_clips",
-    "Model": "inference.model",
+    "Evaluation": "labs.inference.score_clips",
+    "Model": "labs.inference.model",
     "PipelineError": "io.errors",
-    "Prediction": "inference.model",
+    "Prediction": "labs.inference.model",
     "UnreadableVideoError": "io.errors",
-    "agreement": "api.comparison",
+    "agreement": "labs.api.comparison",
     "evaluate": "cli.evaluate",
-    "find_events": "api.detection",
+    "find_events": "labs.api.detection",
     "load_artifact": "artifacts.index_artifact",
     "load_backbone": "models.pretrained",
-    "load_model": "inference.model_folder",
+    "load_model": "labs.inference.model_folder",
     "paired_gains": "tables.gains",
-    "time_budget": "api.budgets",
+    "time_budget": "labs.api.budgets",
     "train": "cli.train",
 }
 

@@ -1,4 +1,4 @@
-"""Legacy (0.1 to 0.10): keep moved modules importable under their former names.
+"""Legacy (0.1 to 0.13): keep moved modules importable under their former names.
 
 >>> import pipelines.motion.edge_store  # is pipelines.flow.edge_store
 """
@@ -11,6 +11,11 @@ from importlib.abc import InspectLoader, MetaPathFinder
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from types import CodeType, ModuleType
 
+# The packages that are now in `labs`. The tables below name them without that prefix.
+LABS = (
+    *("annotations", "tracks", "studies", "features", "classifiers", "observations", "events"),
+    *("inference", "student", "api", "web_pages", "labelling"),
+)
 # Renamed packages, whose modules kept their names.
 FOLDERS = {
     "descriptors": "classifiers",
@@ -143,7 +148,10 @@ def names_today(name: str) -> list[str]:
         return [name]
     usual = f"{FOLDERS.get(folder, folder)}.{module}"
     modules = MODULES.get(rest) or MODULES.get(usual, usual)
-    return [f"{package}.{today}" for today in modules.split()]
+    return [
+        f"{package}.labs.{today}" if today.partition(".")[0] in LABS else f"{package}.{today}"
+        for today in modules.split()
+    ]
 
 
 class MovedModules(MetaPathFinder):
@@ -157,7 +165,7 @@ class MovedModules(MetaPathFinder):
             return None
         folder, _, module = rest.partition(".")
         if not module:
-            is_moved = folder in FOLDERS or folder == "objectives"
+            is_moved = folder in (*FOLDERS, *LABS, "objectives")
             return ModuleSpec(name, None, is_package=True) if is_moved else None
         today = names_today(name)
         spec = importlib.util.find_spec(today[0]) if today != [name] else None

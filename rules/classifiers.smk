@@ -30,7 +30,7 @@ rule describe_motion:
     resources:
         **SHARD,
     shell:
-        "python -m pipelines.features.describe_motion {input.settings} --videos {input.videos}"
+        "python -m pipelines.labs.features.describe_motion {input.settings} --videos {input.videos}"
         " --out {output.out} --skipped {output.skipped} --threads {threads}"
 
 
@@ -51,7 +51,7 @@ rule compare_motion:
     resources:
         **growing(mem_mb=4000, runtime=720),
     shell:
-        "python -m pipelines.classifiers.compare_motion {input.settings}"
+        "python -m pipelines.labs.classifiers.compare_motion {input.settings}"
         " --features {input.features} --out {output.out}"
 
 
@@ -68,7 +68,7 @@ rule fetch_encoder:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.features.fetch_encoder {input.settings} --out {output.out}"
+        "python -m pipelines.labs.features.fetch_encoder {input.settings} --out {output.out}"
 
 
 rule describe_looks:
@@ -89,7 +89,7 @@ rule describe_looks:
     resources:
         **SHARD,
     shell:
-        "python -m pipelines.features.describe_looks {input.settings} --videos {input.videos}"
+        "python -m pipelines.labs.features.describe_looks {input.settings} --videos {input.videos}"
         " --encoder {input.encoder} --out {output.out} --skipped {output.skipped}"
         " --threads {threads}"
 
@@ -112,7 +112,7 @@ rule encode_videos:
     resources:
         **growing(mem_mb=8000, runtime=1440, gpus=1),
     shell:
-        "python -m pipelines.features.encode_videos {input.settings} --videos {input.videos}"
+        "python -m pipelines.labs.features.encode_videos {input.settings} --videos {input.videos}"
         " --out {output.out} --skipped {output.skipped}"
 
 
@@ -134,7 +134,7 @@ rule classify_videos:
     params:
         settings=settings_of(classifiers.classify_videos),
     shell:
-        "python -m pipelines.classifiers.classify_videos {params.settings}"
+        "python -m pipelines.labs.classifiers.classify_videos {params.settings}"
         " --manifest {input.manifest} --features {input.features} --looks {input.looks}"
         " --looks-encoder {input.looks_encoder} --source-features {input.source_features}"
         " --source {input.source} --matches {input.matches} --out {output.out}"
@@ -165,7 +165,7 @@ rule learn_classifiers:
     params:
         settings=settings_of(runs.learn_classifiers),
     shell:
-        "python -m pipelines.classifiers.learn_classifiers {params.settings}"
+        "python -m pipelines.labs.classifiers.learn_classifiers {params.settings}"
         " --manifest {input.manifest} --source-manifests {input.source_manifests}"
         " --features {input.features} --looks {input.looks} --looks-encoder {input.looks_encoder}"
         " --source-features {input.source_features} --out {output.out} --overlap {output.overlap}"

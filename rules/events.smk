@@ -19,9 +19,9 @@ rule describe_recordings:
         # Annotation times are only validated here, so editing them re-runs nothing.
         recordings=uncompared(events.annotations),
     shell:
-        "python -m pipelines.events.describe_recordings {input.settings} --videos {input.videos}"
-        " --recordings {params.recordings} --out {output.out} --skipped {output.skipped}"
-        " --threads {threads}"
+        "python -m pipelines.labs.events.describe_recordings {input.settings}"
+        " --videos {input.videos} --recordings {params.recordings} --out {output.out}"
+        " --skipped {output.skipped} --threads {threads}"
 
 
 rule extract_steps:
@@ -42,8 +42,8 @@ rule extract_steps:
     params:
         settings=settings_of(events.extract_steps),
     shell:
-        "python -m pipelines.features.extract_steps {params.settings} --shard {wildcards.shard}"
-        " --encoder {input.encoder} --out {output.out}"
+        "python -m pipelines.labs.features.extract_steps {params.settings}"
+        " --shard {wildcards.shard} --encoder {input.encoder} --out {output.out}"
 
 
 rule train_network:
@@ -63,7 +63,7 @@ rule train_network:
     params:
         settings=settings_of(events.train_network),
     shell:
-        "python -m pipelines.events.train_network {params.settings} --maps {input.maps}"
+        "python -m pipelines.labs.events.train_network {params.settings} --maps {input.maps}"
         " --fold {wildcards.fold} --out {output.out}"
 
 
@@ -91,7 +91,7 @@ rule learn_events:
     resources:
         **LONG,
     shell:
-        "python -m pipelines.events.learn_events {input.settings} --features {input.features}"
+        "python -m pipelines.labs.events.learn_events {input.settings} --features {input.features}"
         " --encoder {input.encoder} --tested {output.tested} --model {output.model}"
         " --maps {input.maps} --networks {input.networks} --threads {threads}"
 
@@ -116,7 +116,7 @@ rule learn_fast_detector:
     params:
         command=command_of(events.learn_fast_detector),
     shell:
-        "python -m pipelines.events.{params.command} {input.settings} --maps {input.maps}"
+        "python -m pipelines.labs.events.{params.command} {input.settings} --maps {input.maps}"
         " --networks {input.networks} --tested {output.tested} --model {output.model}"
 
 
@@ -141,7 +141,7 @@ rule search_recording:
         settings=settings_of(events.extract_steps),
         version=results_version("search_recording"),
     shell:
-        "python -m pipelines.inference.search_recording {params.settings}"
+        "python -m pipelines.labs.inference.search_recording {params.settings}"
         " --features {input.features} --maps {input.maps} --model {input.model} --out {output.out}"
 
 
@@ -163,7 +163,7 @@ rule join_events:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.events.join_events {input.settings} --out {output.out}"
+        "python -m pipelines.labs.events.join_events {input.settings} --out {output.out}"
         " --budget {output.budget}"
 
 
@@ -184,5 +184,5 @@ rule build_new_recordings_page:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.web_pages.build_new_recordings_page {input.settings}"
+        "python -m pipelines.labs.web_pages.build_new_recordings_page {input.settings}"
         " --out {output.out}"

@@ -18,7 +18,7 @@ rule export_model:
     params:
         command=command_of(inference.export_model),
     shell:
-        "python -m pipelines.inference.{params.command} {input.settings}"
+        "python -m pipelines.labs.inference.{params.command} {input.settings}"
 
 
 rule export_fast_model:
@@ -40,7 +40,7 @@ rule export_fast_model:
     params:
         command=command_of(inference.export_fast_model),
     shell:
-        "python -m pipelines.inference.{params.command} {input.settings}"
+        "python -m pipelines.labs.inference.{params.command} {input.settings}"
 
 
 rule predict_videos:
@@ -63,7 +63,7 @@ rule predict_videos:
     resources:
         **growing(mem_mb=8000, runtime=720, gpus=computed(inference.gpus_for_model)),
     shell:
-        "python -m pipelines.inference.predict_videos {input.settings} --videos {input.videos}"
+        "python -m pipelines.labs.inference.predict_videos {input.settings} --videos {input.videos}"
         " --features {input.features} --looks {input.looks} --out {output.out} --threads {threads}"
 
 
@@ -82,4 +82,5 @@ rule join_predictions:
     params:
         version=results_version("join_predictions"),
     shell:
-        "python -m pipelines.inference.join_predictions --shards {input.shards} --out {output.out}"
+        "python -m pipelines.labs.inference.join_predictions --shards {input.shards}"
+        " --out {output.out}"

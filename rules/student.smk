@@ -22,7 +22,7 @@ rule extract_student_inputs:
         root=root,
         ids=computed(student.clip_list),
     shell:
-        "python -m pipelines.student.extract_student_inputs {params.settings}"
+        "python -m pipelines.labs.student.extract_student_inputs {params.settings}"
         " --videos {input.videos} --root={params.root:q} --network {input.network}"
         " --out {output.out} --appearance {output.appearance} --skipped {output.skipped}"
         " --ids {params.ids}"
@@ -49,7 +49,7 @@ rule label_with_teacher:
     params:
         settings=settings_of(student.label_with_teacher),
     shell:
-        "python -m pipelines.student.label_with_teacher {params.settings}"
+        "python -m pipelines.labs.student.label_with_teacher {params.settings}"
         " --manifest {input.manifest} --features {input.features} --looks {input.looks}"
         " --looks-encoder {input.looks_encoder} --source-features {input.source_features}"
         " --source {input.source} --matches {input.matches} --source-looks {input.source_looks}"
@@ -80,9 +80,10 @@ rule train_student:
     params:
         settings=settings_of(student.train_student),
     shell:
-        "python -m pipelines.student.train_student {params.settings} --manifest {input.manifest}"
-        " --targets {input.targets} --teacher {input.teacher} --motion {input.motion}"
-        " --appearance {input.appearance} --out {output.out} --model {output.model}"
+        "python -m pipelines.labs.student.train_student {params.settings}"
+        " --manifest {input.manifest} --targets {input.targets} --teacher {input.teacher}"
+        " --motion {input.motion} --appearance {input.appearance} --out {output.out}"
+        " --model {output.model}"
 
 
 rule export_student:
@@ -111,7 +112,7 @@ rule export_student:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.student.export_student {input.settings}"
+        "python -m pipelines.labs.student.export_student {input.settings}"
         " --student-tests {input.student_tests} --teacher-tests {input.teacher_tests}"
         " --weights {input.weights} --teacher {input.teacher} --network {input.network}"
         " --manifest {input.manifest} --default-model {input.default_model}"

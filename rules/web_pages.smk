@@ -20,7 +20,7 @@ rule build_page:
     params:
         command=command_of(web_pages.build_page),
     shell:
-        "python -m pipelines.web_pages.{params.command} {input.settings} --out {output.out}"
+        "python -m pipelines.labs.web_pages.{params.command} {input.settings} --out {output.out}"
 
 
 rule build_table5_page:
@@ -65,5 +65,5 @@ rule choose_clips:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.labelling.choose_clips {input.settings} --table {output.table}"
+        "python -m pipelines.labs.labelling.choose_clips {input.settings} --table {output.table}"
         " --page {output.page}"

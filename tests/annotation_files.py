@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from pipelines.studies.study import StudySource
+from pipelines.labs.studies.study import StudySource
 
 
 def write_eaf(path, tiers, links=(), vocabulary="", parents=None):

@@ -1,7 +1,7 @@
 // The editor's rules without a page, operated by keys and gestures.
-import { translateKeyDown, translateKeyUp } from "../pipelines/labelling/editor_keys.mjs";
-import { update } from "../pipelines/labelling/editor_rules.mjs";
-import { createState, isPlaying, recordingOf } from "../pipelines/labelling/editor_state.mjs";
+import { translateKeyDown, translateKeyUp } from "../pipelines/labs/labelling/editor_keys.mjs";
+import { update } from "../pipelines/labs/labelling/editor_rules.mjs";
+import { createState, isPlaying, recordingOf } from "../pipelines/labs/labelling/editor_state.mjs";
 
 export const detection = (start, end, label, subject = "") => ({
   start,

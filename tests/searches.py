@@ -4,12 +4,12 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.annotations.search_record import SearchRecord
 from pipelines.cli.main import build_parser, main
-from pipelines.events.decoding import DetectedEvent
-from pipelines.events.detections import Detections, Searched
-from pipelines.events.event_exports import write_events
-from tests.unit.labelling.conftest import write_clip
+from pipelines.labs.annotations.search_record import SearchRecord
+from pipelines.labs.events.decoding import DetectedEvent
+from pipelines.labs.events.detections import Detections, Searched
+from pipelines.labs.events.event_exports import write_events
+from tests.unit.labs.labelling.conftest import write_clip
 
 SECONDS = 20
 
@@ -34,7 +34,7 @@ def motion(line):
         raise StopIteration(handlers)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("pipelines.labelling.local_server.serve", serve)
+        patch.setattr("pipelines.labs.labelling.local_server.serve", serve)
         try:
             return main(build_parser().parse_args(line.split()))
         except StopIteration as stop:

@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import process from "node:process";
-import { overlaps } from "../../pipelines/labelling/editor_intervals.mjs";
+import { overlaps } from "../../pipelines/labs/labelling/editor_intervals.mjs";
 import { detection, HeadlessEditor, listClasses } from "../../tests/headless_editor.mjs";
 
 const FPS = 30;

@@ -15,10 +15,10 @@ import numpy as np
 import pandas as pd
 
 from docs.scripts.score_poses import fit_folds, read_augmented, short_name
-from pipelines.events.learn_events import MAX_FOLDS
-from pipelines.events.noise_augmentation import Jitter, features_of
-from pipelines.events.training_recordings import AnnotatedRecording
-from pipelines.tracks.crops import TrackCrop
+from pipelines.labs.events.learn_events import MAX_FOLDS
+from pipelines.labs.events.noise_augmentation import Jitter, features_of
+from pipelines.labs.events.training_recordings import AnnotatedRecording
+from pipelines.labs.tracks.crops import TrackCrop
 
 SCORES = Path(__file__).parents[1] / "scores/noise.csv"
 TEST_SEED = 1

@@ -20,26 +20,26 @@ import pandas as pd
 from scipy.ndimage import uniform_filter1d
 from sklearn.ensemble import HistGradientBoostingClassifier
 
-from pipelines.annotations.timed_events import Event
 from pipelines.data.own.recordings import Recording
-from pipelines.events import fit_detector, smoothing
-from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
-from pipelines.events.detector import EventDetector
-from pipelines.events.learn_events import MAX_FOLDS
-from pipelines.events.noise_augmentation import with_noisy_copies
-from pipelines.events.tested_recordings import Tested, classes_of
-from pipelines.events.tested_store import read_tested
-from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
-from pipelines.events.viterbi import NOTHING, runs
-from pipelines.features.extract_steps import crops_of
-from pipelines.features.step_settings import StepSettings
-from pipelines.features.step_source import StepSource
-from pipelines.features.step_supply import RESULTS, StepSupply
 from pipelines.io.arrays import FloatArray, IntArray
-from pipelines.observations.metrics import tally
-from pipelines.observations.totals import PairedTotal, compare_totals
+from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.events import fit_detector, smoothing
+from pipelines.labs.events.annotated_recordings import read_annotated_recordings, sources_of
+from pipelines.labs.events.detector import EventDetector
+from pipelines.labs.events.learn_events import MAX_FOLDS
+from pipelines.labs.events.noise_augmentation import with_noisy_copies
+from pipelines.labs.events.tested_recordings import Tested, classes_of
+from pipelines.labs.events.tested_store import read_tested
+from pipelines.labs.events.training_recordings import AnnotatedRecording, held_out_folds
+from pipelines.labs.events.viterbi import NOTHING, runs
+from pipelines.labs.features.extract_steps import crops_of
+from pipelines.labs.features.step_settings import StepSettings
+from pipelines.labs.features.step_source import StepSource
+from pipelines.labs.features.step_supply import RESULTS, StepSupply
+from pipelines.labs.observations.metrics import tally
+from pipelines.labs.observations.totals import PairedTotal, compare_totals
+from pipelines.labs.tracks.crops import TrackCrop
 from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage
-from pipelines.tracks.crops import TrackCrop
 from pipelines.video.probed_files import read_list
 
 SCORES = Path(__file__).parents[1] / "scores/poses.csv"

@@ -18,8 +18,8 @@ from matplotlib.patches import Patch
 
 from pipelines import agreement, load_model
 from pipelines.figures.plotting import PAGE_INCHES, house_style
-from pipelines.inference.search_recording import validation_of
-from pipelines.observations.totals import (
+from pipelines.labs.inference.search_recording import validation_of
+from pipelines.labs.observations.totals import (
     MEASURES,
     PairedTotal,
     TotalAgreement,

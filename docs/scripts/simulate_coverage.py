@@ -14,7 +14,7 @@ from scipy.special import ndtr, ndtri
 
 from pipelines.evaluation.intervals import estimate_icc, estimate_mean
 from pipelines.evaluation.metrics import Repeat, paired_difference, score_tests
-from pipelines.observations.metrics import Tally, agreement, estimate_f1_gains
+from pipelines.labs.observations.metrics import Tally, agreement, estimate_f1_gains
 from pipelines.tables.counts import Counts, estimate, percents, score_interval, undivided
 
 NUM_EXPERIMENTS = 2000

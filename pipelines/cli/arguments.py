@@ -14,7 +14,7 @@ from pipelines.io.threads import limit_cores
 from pipelines.models.onnx_runtime import PROVIDER_VARIABLE, provider
 
 if TYPE_CHECKING:
-    from pipelines.inference.model import Model
+    from pipelines.labs.inference.model import Model
 
 SECONDS = {"": 1.0, "ms": 0.001, "s": 1.0, "min": 60.0, "h": 3600.0}
 
@@ -75,17 +75,17 @@ def apply_machine_options(args: argparse.Namespace) -> None:
 @as_command()
 def load_given_model(args: argparse.Namespace, device: str | None) -> "Model":
     """Load a command's model, and warn of the hardware options that it can't use."""
-    from pipelines.inference.event_member import Events
-    from pipelines.inference.members import EncoderConfig, MotionConfig, NetworkConfig
-    from pipelines.inference.model_folder import load_model
-    from pipelines.inference.paths import is_published_encoder, network_without_test
+    from pipelines.labs.inference.event_member import Events
+    from pipelines.labs.inference.members import EncoderConfig, MotionConfig, NetworkConfig
+    from pipelines.labs.inference.model_folder import load_model
+    from pipelines.labs.inference.paths import is_published_encoder, network_without_test
 
     if network := network_without_test(Path(args.model)):
-        from pipelines.inference.embedders import load_network
+        from pipelines.labs.inference.embedders import load_network
 
         model = load_network(network, device, args.backbone)
     elif is_published_encoder(args.model):
-        from pipelines.inference.embedders import load_encoder
+        from pipelines.labs.inference.embedders import load_encoder
 
         model = load_encoder(args.model, device)
     else:

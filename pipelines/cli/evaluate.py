@@ -21,8 +21,8 @@ from pipelines.io.written_files import check_output
 
 # Slow libraries are imported inside the functions, to keep `motion --help` fast.
 if TYPE_CHECKING:
-    from pipelines.inference.model import Model
-    from pipelines.inference.score_clips import Evaluation
+    from pipelines.labs.inference.model import Model
+    from pipelines.labs.inference.score_clips import Evaluation
 
 log = logging.getLogger(__name__)
 
@@ -58,14 +58,14 @@ def evaluate(
         PipelineError: If no readable clip has one of the model's classes, or if `out` is another
             kind of file.
     """
-    from pipelines.api.arguments import output_path
     from pipelines.data.catalog import explain_permission_error
     from pipelines.data.own.clip_labels import read_clip_labels
-    from pipelines.inference.event_member import Events
-    from pipelines.inference.model import Model
-    from pipelines.inference.model_folder import load_model
-    from pipelines.inference.predict_videos import is_class_table, write_class_table
-    from pipelines.inference.score_clips import score_clips
+    from pipelines.labs.api.arguments import output_path
+    from pipelines.labs.inference.event_member import Events
+    from pipelines.labs.inference.model import Model
+    from pipelines.labs.inference.model_folder import load_model
+    from pipelines.labs.inference.predict_videos import is_class_table, write_class_table
+    from pipelines.labs.inference.score_clips import score_clips
 
     folder, out_path = Path(clips), output_path(out, [".csv", ".parquet"])
     if out_path:

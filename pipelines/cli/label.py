@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, NoReturn
 
 from pipelines.cli.arguments import add_tiers, print_line
 from pipelines.cli.train import check_folders, configured_folders, read_dataset_options
-from pipelines.inference.paths import video_paths
 from pipelines.io.errors import ConfigError, as_command, listed, warn_of_unused
 from pipelines.io.system import command_line
 from pipelines.io.written_files import RECORDS
+from pipelines.labs.inference.paths import video_paths
 from pipelines.runner import launch
 
 # Slow libraries are imported inside the functions, to keep `motion --help` fast.
 if TYPE_CHECKING:
-    from pipelines.labelling.playlist import Playlist
+    from pipelines.labs.labelling.playlist import Playlist
     from pipelines.settings.datasets import CsvOptions
 
 # The classes' keys of the last session in the working folder.
@@ -97,8 +97,8 @@ def _label(args: argparse.Namespace) -> None:
             "found no such file; the latter is in your Downloads folder"
         )
     from pipelines.data.own.manual_labels import add_labels
-    from pipelines.labelling.add_reviewed import add_reviewed
-    from pipelines.labelling.review import find_review, is_search
+    from pipelines.labs.labelling.add_reviewed import add_reviewed
+    from pipelines.labs.labelling.review import find_review, is_search
 
     warn_of_unused("with --into", unlabelled=args.unlabelled, blind=args.blind, **{"as": args.kind})
     if is_search(args.labels):
@@ -133,10 +133,10 @@ def label_here(
     if unlabelled:
         check_folders(path, unlabelled)
     launch.check_packages()
-    from pipelines.annotations.event_files import is_event_file
-    from pipelines.labelling.playlist import has_recordings
-    from pipelines.labelling.review import is_search
-    from pipelines.tracks.track_reading import track_header
+    from pipelines.labs.annotations.event_files import is_event_file
+    from pipelines.labs.labelling.playlist import has_recordings
+    from pipelines.labs.labelling.review import is_search
+    from pipelines.labs.tracks.track_reading import track_header
     from pipelines.video.tracker_names import is_track_file
 
     if path.is_file():
@@ -160,7 +160,7 @@ def label_here(
     if is_blind:
         raise ConfigError(f"{path}: --blind expects recordings, found clips; add --as recordings")
     warn_of_unused("for clips", tiers=tiers)
-    from pipelines.labelling.label_clips import label_in_browser
+    from pipelines.labs.labelling.label_clips import label_in_browser
 
     if not unlabelled:
         path, unlabelled = labelled, pool
@@ -181,7 +181,7 @@ def _locate_new_table(options: "CsvOptions") -> "CsvOptions":
     from msgspec.structs import replace
 
     from pipelines.data.own.csv_adapter import table_path
-    from pipelines.studies.annotation_files import USUAL_TABLE
+    from pipelines.labs.studies.annotation_files import USUAL_TABLE
 
     if options.annotations == USUAL_TABLE or table_path(Path(options.root), options).exists():
         return options
@@ -189,10 +189,10 @@ def _locate_new_table(options: "CsvOptions") -> "CsvOptions":
 
 
 def _annotate(path: Path, options: "CsvOptions", is_blind: bool) -> NoReturn:
-    from pipelines.annotations.observed_file import read_sidecar
     from pipelines.data.own.csv_adapter import table_path
-    from pipelines.labelling.playlist import open_annotations
-    from pipelines.studies.annotation_files import USUAL_TABLE
+    from pipelines.labs.annotations.observed_file import read_sidecar
+    from pipelines.labs.labelling.playlist import open_annotations
+    from pipelines.labs.studies.annotation_files import USUAL_TABLE
 
     table = table_path(Path(options.root), options)
     sidecar = read_sidecar(table) if table.is_file() else None
@@ -217,7 +217,7 @@ def _review(
     table: Path | None = None,
     within: Path | None = None,
 ) -> NoReturn:
-    from pipelines.labelling.review import open_review
+    from pipelines.labs.labelling.review import open_review
 
     playlist = open_review(events, moved_videos, table)
     review = playlist.items[0].table.path
@@ -242,9 +242,9 @@ def _review(
 def _serve(
     playlist: "Playlist", title: str, opening: str, closing: str, is_blind: bool
 ) -> NoReturn:
-    from pipelines.labelling import blinding
-    from pipelines.labelling.annotate_recording import Editor
-    from pipelines.labelling.local_server import OPENING, serve
+    from pipelines.labs.labelling import blinding
+    from pipelines.labs.labelling.annotate_recording import Editor
+    from pipelines.labs.labelling.local_server import OPENING, serve
 
     if is_blind:
         editor = Editor(blinding.blind_playlist(playlist), blinding.TITLE, RECENT_KEYS)

@@ -47,24 +47,24 @@ from pipelines.cli.arguments import (
     print_line,
     seconds,
 )
-from pipelines.inference.paths import (
-    MODEL_CONFIG,
-    check_model,
-    only_embeds,
-    video_paths,
-)
 from pipelines.io.atomic import explained_full_disk, write_bytes
 from pipelines.io.errors import ConfigError, PipelineError, as_command, warn_of_unused
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import code_version
 from pipelines.io.system import command_line, print_any_text
 from pipelines.io.written_files import check_output
+from pipelines.labs.inference.paths import (
+    MODEL_CONFIG,
+    check_model,
+    only_embeds,
+    video_paths,
+)
 from pipelines.runner import launch
 
 # Slow libraries are imported inside the commands, to keep `motion --help` fast.
 if TYPE_CHECKING:
-    from pipelines.inference.model import Model, Prediction
     from pipelines.io.unfinished import Unfinished
+    from pipelines.labs.inference.model import Model, Prediction
 
 BACKBONE_FORMATS = ("torchvision", "mmaction2", "slowfast", "pt2")
 
@@ -261,7 +261,11 @@ def _predict(args: argparse.Namespace) -> None:
         model = load_given_model(args, args.device)
         _results(model, args.videos, args.every, args.shown, is_printing=True)
         return
-    from pipelines.inference.predict_videos import class_table, is_class_table, write_class_table
+    from pipelines.labs.inference.predict_videos import (
+        class_table,
+        is_class_table,
+        write_class_table,
+    )
 
     check_output(args.out, is_class_table)
     with _all_results(args) as (_, predictions):
@@ -276,7 +280,7 @@ def _predict(args: argparse.Namespace) -> None:
 
 
 def _embed(args: argparse.Namespace) -> None:
-    from pipelines.inference.predict_videos import has_embeddings, write_results
+    from pipelines.labs.inference.predict_videos import has_embeddings, write_results
 
     check_output(args.out, has_embeddings)
     if args.out.suffix != ".parquet":
@@ -289,8 +293,8 @@ def _embed(args: argparse.Namespace) -> None:
 @contextmanager
 def _all_results(args: argparse.Namespace) -> Iterator[tuple["Model", list["Prediction"]]]:
     """Predict all videos, saving progress so that an interrupted command can resume."""
-    from pipelines.inference.model import Prediction
     from pipelines.io.unfinished import Unfinished
+    from pipelines.labs.inference.model import Prediction
 
     with Unfinished(args.out, Prediction) as unfinished:
         model = load_given_model(args, args.device)
@@ -299,8 +303,8 @@ def _all_results(args: argparse.Namespace) -> Iterator[tuple["Model", list["Pred
 
 
 def _search(args: argparse.Namespace) -> None:
-    from pipelines.inference.predict_videos import read_results
-    from pipelines.inference.search import caption, is_search_page, nearest, search_page
+    from pipelines.labs.inference.predict_videos import read_results
+    from pipelines.labs.inference.search import caption, is_search_page, nearest, search_page
 
     check_output(args.out, is_search_page)
     model = load_given_model(args, args.device)
@@ -346,9 +350,9 @@ def _export_backbone(args: argparse.Namespace) -> None:
 
 
 def _export_onnx(args: argparse.Namespace) -> None:
-    from pipelines.inference.event_member import Events
-    from pipelines.inference.members import NetworkConfig
-    from pipelines.inference.model_folder import ONNX, is_exported_onnx, load_model, student_of
+    from pipelines.labs.inference.event_member import Events
+    from pipelines.labs.inference.members import NetworkConfig
+    from pipelines.labs.inference.model_folder import ONNX, is_exported_onnx, load_model, student_of
 
     if len(args.models) > 1:
         raise ConfigError("expected one model for an ONNX file; it cannot average several")
@@ -365,7 +369,7 @@ def _export_onnx(args: argparse.Namespace) -> None:
         return
     out = args.out or (path if path.is_dir() else path.parent) / ONNX
     check_output(out, is_exported_onnx)
-    from pipelines.inference.export_onnx import export_onnx
+    from pipelines.labs.inference.export_onnx import export_onnx
     from pipelines.models.onnx_runtime import REQUIREMENT
 
     difference = export_onnx(model, out)
@@ -378,8 +382,8 @@ def _export(args: argparse.Namespace) -> None:
     if args.format in BACKBONE_FORMATS:
         _export_backbone(args)
         return
-    from pipelines.inference.model_folder import check_model_output, joined, write_model
-    from pipelines.inference.trained_run import model_card, read_run, test_score
+    from pipelines.labs.inference.model_folder import check_model_output, joined, write_model
+    from pipelines.labs.inference.trained_run import model_card, read_run, test_score
 
     if args.format == "onnx" or (args.format is None and str(args.out).endswith(".onnx")):
         _export_onnx(args)
@@ -407,9 +411,9 @@ def _results(
     unfinished: "Unfinished[Prediction] | None" = None,
 ) -> list["Prediction"]:
     """Classify videos, reusing an interrupted run's results; log unreadable ones at the end."""
-    from pipelines.inference.event_member import Events
-    from pipelines.inference.model import Unusable, num_parts
     from pipelines.io.progress import Progress
+    from pipelines.labs.inference.event_member import Events
+    from pipelines.labs.inference.model import Unusable, num_parts
 
     if not every and any(isinstance(member, Events) for member in model.members):
         log.warning(
@@ -445,7 +449,7 @@ def _results(
 
 
 def _answer_line(result: "Prediction") -> str:
-    from pipelines.classifiers.calibration import stated_percent
+    from pipelines.labs.classifiers.calibration import stated_percent
 
     interval = "" if result.start is None else f"{result.start:8.1f} {result.end:8.1f}  "
     if result.is_unfamiliar:

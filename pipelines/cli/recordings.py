@@ -18,8 +18,8 @@ from pipelines.cli.arguments import (
     seconds,
 )
 from pipelines.cli.train import read_dataset_options
-from pipelines.inference.paths import check_model
 from pipelines.io.errors import ConfigError, as_command, warn_of_unused
+from pipelines.labs.inference.paths import check_model
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS, ZEROS
 
 
@@ -232,7 +232,7 @@ def _find(args: argparse.Namespace) -> None:
 
 @as_command()
 def _budget(args: argparse.Namespace) -> None:
-    from pipelines.api.budgets import budget_beside, time_budget
+    from pipelines.labs.api.budgets import budget_beside, time_budget
 
     out = args.out or budget_beside(args.events if args.events.name else args.events.resolve())
     if out.suffix != ".csv":
@@ -275,7 +275,7 @@ def _ask(args: argparse.Namespace) -> None:
     if not args.root.is_dir():
         actual = "a file" if args.root.exists() else "no such path"
         raise ConfigError(f"{args.root}: expected a folder of recordings, found {actual}")
-    from pipelines.labelling.ask_about_recordings import ask_in_browser
+    from pipelines.labs.labelling.ask_about_recordings import ask_in_browser
 
     options = read_dataset_options(args.root, args.tiers, args.table)
     ask_in_browser(args.model_folder, options, args.label)
@@ -283,8 +283,8 @@ def _ask(args: argparse.Namespace) -> None:
 
 @as_command()
 def _compare(args: argparse.Namespace) -> None:
-    from pipelines.api.comparison import DIFFERENCE, TITLES, agreement, agreement_cells
-    from pipelines.observations import totals
+    from pipelines.labs.api.comparison import DIFFERENCE, TITLES, agreement, agreement_cells
+    from pipelines.labs.observations import totals
 
     if args.first_tiers and args.second_tiers:
         warn_of_unused("with both --first-tiers and --second-tiers", tiers=args.tiers)

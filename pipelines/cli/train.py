@@ -18,7 +18,7 @@ from pipelines.settings.sections import Section, merged
 from pipelines.settings.target_names import plain_name
 
 if TYPE_CHECKING:
-    from pipelines.inference.model import Model
+    from pipelines.labs.inference.model import Model
     from pipelines.settings.datasets import CsvOptions
 
 # Suffix of the name of the unlabelled dataset.
@@ -140,7 +140,7 @@ def train(
         folds,
     )
     _run(launch.command(options))
-    from pipelines.inference.model_folder import load_model
+    from pipelines.labs.inference.model_folder import load_model
 
     return load_model(f"results/{name}_model")
 
@@ -245,7 +245,7 @@ def write_settings(
         check_student(settings, name)
     if network:
         settings = merged(settings, {"targets": {name: {"network": True}}})
-        check_commands(["pipelines.events.train_network"])
+        check_commands(["pipelines.labs.events.train_network"])
     settings = merged(settings, offline_overrides(settings, name, f"in {path}"))
     if settings != written:
         # Block style, so that users can append keys.
@@ -271,8 +271,8 @@ def _check_options(
 ) -> None:
     """Refuse the options that don't suit a folder, before they are saved in its settings."""
     from pipelines.data.own.csv_adapter import annotated_recordings
+    from pipelines.labs.studies.annotation_files import USUAL_TABLE
     from pipelines.settings.datasets import CsvOptions
-    from pipelines.studies.annotation_files import USUAL_TABLE
     from pipelines.video.tracker_names import is_track_file
 
     root, table = str(Path(dataset["root"]).expanduser()), dataset.get("annotations", USUAL_TABLE)
@@ -293,7 +293,7 @@ def _check_options(
 
 def _check_column(dataset: Section, column: str, option: str) -> None:
     from pipelines.data.own.csv_adapter import annotated
-    from pipelines.observations.dataset_columns import check_dataset_column, group_by_column
+    from pipelines.labs.observations.dataset_columns import check_dataset_column, group_by_column
 
     root = Path(dataset["root"]).expanduser()
     study = annotated(_convert_options(dataset, root))

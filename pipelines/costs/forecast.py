@@ -38,9 +38,9 @@ from pipelines.costs.work import (
     TypicalVideo,
 )
 from pipelines.data.manifest import Video
-from pipelines.features.step_settings import STEP_SECONDS
 from pipelines.io.device_speeds import objective_of
 from pipelines.io.errors import PipelineError, listed
+from pipelines.labs.features.step_settings import STEP_SECONDS
 from pipelines.plan.datasets import STUDENT_SUBSETS
 from pipelines.plan.events import source_of
 from pipelines.plan.job import Job
@@ -213,7 +213,7 @@ def sample_videos(plan: Plan, dataset: str) -> list[TypicalVideo]:
 
 
 def _read_headers(root: str, videos: Sequence[Video], count: int) -> list[TypicalVideo]:
-    from pipelines.tracks.recording_times import recording_times
+    from pipelines.labs.tracks.recording_times import recording_times
     from pipelines.video.container import VideoContainer
     from pipelines.video.tracker_names import is_track_file
 

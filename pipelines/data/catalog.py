@@ -10,7 +10,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from pipelines.annotations.answers import ANSWERS
 from pipelines.data import ava, demo, hmdb51, images, kinetics, ssv2, ucf101
 from pipelines.data.class_subsets import select_classes
 from pipelines.data.download_sources import download_command, unfinished_marker
@@ -19,10 +18,11 @@ from pipelines.data.listing_cache import cached_listing
 from pipelines.data.manifest import Video
 from pipelines.data.own import csv_adapter, folder_adapter
 from pipelines.io.errors import ConfigError, DatasetError, check_one_of, listed
+from pipelines.labs.annotations.answers import ANSWERS
+from pipelines.labs.tracks.track_files import recordings_below
+from pipelines.labs.tracks.unused_files import track_files_below
 from pipelines.settings.checks import converted
 from pipelines.settings.datasets import DATASETS, CsvOptions, DatasetOptions
-from pipelines.tracks.track_files import recordings_below
-from pipelines.tracks.unused_files import track_files_below
 from pipelines.video.frame_folders import DEFAULT_FPS, RATE_FILE, RATE_LEVELS, rate_file
 from pipelines.video.pause_setting import PAUSES_FILE
 from pipelines.video.video_files import describe_ignored_files, find_video_files

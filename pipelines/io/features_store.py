@@ -33,21 +33,21 @@ class FeaturesLayout(hdf5.VideoRowsLayout):
     - `clustering/features/`: the backbone's global average pooling of a densely sampled clip, not
       normalised.
     - `descriptors/`: optical flow and motion edges on a 12 x 16 grid, for one of 24 equal time bins
-      (`pipelines.features.motion_volume`). Another 24 rows hold the same for an enlarged crop of
-      the region with the most motion (`pipelines.features.motion_crop`). Motion is computed at a
+      (`pipelines.labs.features.motion_volume`). Another 24 rows hold the same for an enlarged
+      crop of the region with the most motion (`motion_crop` beside it). Motion is computed at a
       frame height of 60 px. A project with features at 120 px, or without the crop, keeps that
       format until you delete the folder, so that its features stay comparable.
     - `encoders/`: a pretrained encoder's features in one cell of a grid of up to 8 x 4 x 4 (time,
-      height, width), as float16 (`pipelines.features.frozen_encoder`).
+      height, width), as float16 (`pipelines.labs.features.frozen_encoder`).
     - `image_teacher/features/`: the image teacher's penultimate features of a frame, as float16.
     - `looks/`: appearance features of four frames in one cell of a 4 x 4 x 4 grid, as float16
-      (`pipelines.features.appearance`).
+      (`pipelines.labs.features.appearance`).
     - `student/inputs/`: a pair of frames' motion map, or one statistic of the image network's
-      features, as float16 (`pipelines.student.network`).
+      features, as float16 (`pipelines.labs.student.network`).
     - `recordings/`: motion by direction during 0.2 s, in the whole frame and around the region with
-      the most motion, as float16 (`pipelines.features.motion_windows`).
+      the most motion, as float16 (`pipelines.labs.features.motion_windows`).
     - `matches/`: one motion similarity measure, with a column for each video in file order
-      (`pipelines.classifiers.motion_match`). Four rows exclude horizontal flips, the next four
+      (`pipelines.labs.classifiers.motion_match`). Four rows exclude horizontal flips, the next four
       include them, and eight more compare the motion crops.
     """
 

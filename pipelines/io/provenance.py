@@ -66,9 +66,10 @@ def results_version(command: str) -> str:
     `command` may include its package. The version is the module's `RESULTS_VERSION` (default 1),
     parsed from the source because most commands are slow to import.
     """
-    *packages, name = command.split(".")
-    pattern = "/".join(packages) or f"{PACKAGE.name}/*"
-    source = next(PACKAGE.parent.glob(f"{pattern}/{name}.py")).read_text("utf-8")
+    *packages, name = names_today(command)[0].split(".")
+    patterns = ["/".join(packages)] if packages else [f"{PACKAGE.name}/*", f"{PACKAGE.name}/labs/*"]
+    paths = (path for pattern in patterns for path in PACKAGE.parent.glob(f"{pattern}/{name}.py"))
+    source = next(paths).read_text("utf-8")
     version = re.search(r"^RESULTS_VERSION = (\d+)", source, re.MULTILINE)
     return f"{name} {version[1] if version else 1}"
 
@@ -87,11 +88,15 @@ LIBRARIES = (
 
 
 def module_of(args: object) -> str:
-    """Return the module name of the command with these arguments, even if it is `__main__`."""
+    """Return the module name of the command with these arguments, even if it is `__main__`.
+
+    The name omits `labs`, as in release 0.13, since it is hashed into the folders of checkpoints.
+    """
     module = type(args).__module__
     program = sys.modules["__main__"].__spec__
     # Map module names from version 0.1 to their current names.
-    return names_today(program.name if module == "__main__" and program else module)[0]
+    name = names_today(program.name if module == "__main__" and program else module)[0]
+    return name.replace("pipelines.labs.", "pipelines.", 1)
 
 
 @functools.cache

@@ -14,7 +14,6 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.assumptions import Assumption, describe_assumptions
 from pipelines.data import catalog
 from pipelines.data.class_subsets import excluded_classes, subset_advice
 from pipelines.data.edited_files import find_edits, mark_edited, read_edits, write_edits
@@ -33,6 +32,8 @@ from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed
 from pipelines.io.file_identity import file_state
 from pipelines.io.progress import reported
 from pipelines.io.provenance import code_version
+from pipelines.labs.annotations.assumptions import Assumption, describe_assumptions
+from pipelines.labs.studies.study_time import review_times
 from pipelines.plan.stage import scratch_file
 from pipelines.settings.datasets import WHOLE, CsvOptions, SourceEntry, parse_entry, parse_part
 from pipelines.settings.load import Settings
@@ -40,7 +41,6 @@ from pipelines.settings.methods import MAX_STUDENT_CLIPS
 from pipelines.settings.sections import Section
 from pipelines.settings.training import LabelsConfig
 from pipelines.settings.values import FEW_SHARDS
-from pipelines.studies.study_time import review_times
 from pipelines.video.probed_files import check_skipped_share, read_probed
 
 log = logging.getLogger(__name__)

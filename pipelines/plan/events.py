@@ -9,7 +9,6 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.annotations.answers import SCORED_ANSWERS
 from pipelines.data.listing_cache import read_cache, write_cache
 from pipelines.data.own.recordings import (
     Recording,
@@ -17,22 +16,26 @@ from pipelines.data.own.recordings import (
     crop_mode_of,
     in_seconds,
 )
-from pipelines.features.legacy_boxes import LegacyBoxes
-from pipelines.features.step_settings import StepSettings, choose_step_settings
-from pipelines.features.step_source import COMMAND, FOLDER, StepSource
-from pipelines.features.track_use import describe_track_use
-from pipelines.inference.paths import video_paths
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, ContractError, not_among
 from pipelines.io.file_identity import file_state
 from pipelines.io.provenance import results_version
-from pipelines.observations.dataset_columns import (
+from pipelines.labs.annotations.answers import SCORED_ANSWERS
+from pipelines.labs.features.legacy_boxes import LegacyBoxes
+from pipelines.labs.features.step_settings import StepSettings, choose_step_settings
+from pipelines.labs.features.step_source import COMMAND, FOLDER, StepSource
+from pipelines.labs.features.track_use import describe_track_use
+from pipelines.labs.inference.paths import video_paths
+from pipelines.labs.observations.dataset_columns import (
     check_dataset_column,
     group_by_column,
     list_all_cells,
     list_extra_cells,
 )
-from pipelines.observations.independence import SUBJECT
+from pipelines.labs.observations.independence import SUBJECT
+from pipelines.labs.studies.study_time import SLACK_SECONDS
+from pipelines.labs.tracks.track_files import files_of
+from pipelines.labs.tracks.track_reading import FOLDER_BOXES
 from pipelines.plan.classifiers import encoder_path, looks_encoder, looks_precision, without_looks
 from pipelines.plan.datasets import RESULTS, blaming
 from pipelines.plan.legacy_recordings import earlier_forms
@@ -47,9 +50,6 @@ from pipelines.plan.stage import (
 )
 from pipelines.plan.timed_pairs import with_timed_pairs
 from pipelines.settings.sections import Section
-from pipelines.studies.study_time import SLACK_SECONDS
-from pipelines.tracks.track_files import files_of
-from pipelines.tracks.track_reading import FOLDER_BOXES
 from pipelines.video.pause_setting import PAUSES_FILE
 from pipelines.video.tracker_names import is_track_file
 
@@ -107,7 +107,7 @@ def _has_scored_answers(plan: Plan, target: str) -> bool:
     has_answers = any(one.answers for one in plan.datasets.recordings(plan.dataset(target)))
     if not has_answers or not tested.exists() or plan.rules.is_forced("learn_events"):
         return False
-    from pipelines.events.tested_store import read_num_answers  # slow to load
+    from pipelines.labs.events.tested_store import read_num_answers  # slow to load
 
     with suppress(ValueError, ContractError):  # The job that reads a damaged file reports it.
         return read_num_answers(tested) is None
@@ -167,7 +167,7 @@ def _is_outdated(part: Path, source: StepSource) -> bool:
     may_be_skipped = part.stat().st_size < MAX_SKIPPED_BYTES
     if not may_be_skipped and not source.tracks:
         return False
-    from pipelines.features import step_store  # slow to load
+    from pipelines.labs.features import step_store  # slow to load
 
     if may_be_skipped and step_store.is_worth_retrying(part, source):
         return True
@@ -319,7 +319,7 @@ def _encoder_file(plan: Plan, target: str) -> str:
 
 def _remove_outdated_parts(source: StepSource) -> None:
     """Remove features that are damaged, or whose files were edited between the hashed samples."""
-    from pipelines.features.step_store import Digests, is_stored  # slow to load
+    from pipelines.labs.features.step_store import Digests, is_stored  # slow to load
 
     digests = Digests.of(source, None)
     for path in (source.part_path(RESULTS, shard) for shard in source.shards):
@@ -352,7 +352,7 @@ def _finished_by_earlier_release(plan: Plan, target: str) -> Stage | None:
 
 def join_events(plan: Plan, target: str, dataset: str) -> Stage:
     """Search all videos of a dataset with a target's model."""
-    from pipelines.tracks.crops import required_tracks  # slow to load
+    from pipelines.labs.tracks.crops import required_tracks  # slow to load
 
     if dataset not in plan.settings.datasets:
         raise ConfigError(f"dataset: {not_among(dataset, plan.settings.datasets)}")
@@ -461,7 +461,7 @@ def _check_times(recording: Recording, source: StepSource) -> None:
     last = max((event.start for event in recording.events), default=0.0)
     unit = source.fps if recording.counts_frames else 1.0
     if source.seconds and last > (source.seconds + SLACK_SECONDS) * unit:
-        from pipelines.tracks.recording_times import recording_length  # slow to load
+        from pipelines.labs.tracks.recording_times import recording_length  # slow to load
 
         in_seconds(recording, recording_length(Path(source.video))[0], Path(source.video))
 

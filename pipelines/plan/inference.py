@@ -4,9 +4,9 @@ import json
 from contextlib import suppress
 from pathlib import Path
 
-from pipelines.classifiers import run_list
 from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError
+from pipelines.labs.classifiers import run_list
 from pipelines.plan.classifiers import MOTION, described, features_folder, looks_folder
 from pipelines.plan.datasets import MODEL_SUBSETS, STUDENT_SUBSETS
 from pipelines.plan.events import has_recordings, unit_settings

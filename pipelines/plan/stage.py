@@ -16,12 +16,12 @@ from typing import Any, Protocol, TypeVar, TypeVarTuple
 
 import msgspec
 
-from pipelines.features import step_source
 from pipelines.io.atomic import write_text
 from pipelines.io.code_files import is_reference, read_code
 from pipelines.io.errors import ConfigError
 from pipelines.io.file_identity import digest_of
 from pipelines.io.provenance import results_version
+from pipelines.labs.features import step_source
 from pipelines.settings.former import former_values
 from pipelines.settings.sections import Section, canonical, merged, nested
 from pipelines.settings.training import LabelsConfig

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from pipelines.data.own.csv_adapter import table_path
 from pipelines.io.errors import ConfigError
+from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.plan.classifiers import features_folder, without_looks
 from pipelines.plan.evaluation import teacher_of
 from pipelines.plan.events import (
@@ -24,7 +25,6 @@ from pipelines.plan.video import decode_frames
 from pipelines.settings.datasets import CsvOptions
 from pipelines.settings.methods import FEATURE_ROWS, LOOKS_ROWS
 from pipelines.settings.sections import Section
-from pipelines.studies.annotation_files import USUAL_TABLE
 
 # Shards to show in a report's embedding plot. Each is a random sample, so a few suffice.
 EMBEDDED_SHARDS = 4

@@ -14,11 +14,11 @@ from pathlib import Path
 
 from rich.filesize import decimal
 
-from pipelines.features import step_source
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.features_store import CACHES
 from pipelines.io.former_outputs import FORMER, RESULTS, VERSION_PATTERN, original_stem
 from pipelines.io.provenance import results_version
+from pipelines.labs.features import step_source
 from pipelines.plan.monitor import MONITOR_RECORD
 from pipelines.plan.stage import (
     ADDRESS,

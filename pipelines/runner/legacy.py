@@ -21,12 +21,12 @@ from pathlib import Path
 import yaml
 from snakemake.exceptions import IncompleteCheckpointException
 
-from pipelines.classifiers.run_list import write_run_list
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import PipelineError
 from pipelines.io.file_identity import digest_of, file_digest
 from pipelines.io.link_result import link
 from pipelines.io.parquet import read_stamp
+from pipelines.labs.classifiers.run_list import write_run_list
 from pipelines.plan.job import Job
 from pipelines.plan.links import documented
 from pipelines.plan.plan import Plan

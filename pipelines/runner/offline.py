@@ -88,7 +88,9 @@ def check_student(layer: Section, target: str) -> None:
     """Raise a ConfigError if the student lacks a package, or its image network can't be fetched."""
     from pipelines.pretraining.fetch_image_network import unavailable  # slow to load
 
-    check_commands(["pipelines.student.export_student", "pipelines.student.train_student"])
+    check_commands(
+        ["pipelines.labs.student.export_student", "pipelines.labs.student.train_student"]
+    )
     _, settings = read_quietly([layer])
     network = settings.presets[settings.targets[target]["preset"]]["image_teacher"]["network"]
     try:
@@ -105,7 +107,7 @@ def read_quietly(layers: list[Section]) -> tuple[Section, Settings]:
 
 
 def _has_only_tracks(dataset: Section) -> bool:
-    from pipelines.tracks.track_files import recordings_below  # slow to load
+    from pipelines.labs.tracks.track_files import recordings_below  # slow to load
 
     root = Path(dataset.get("root", ""))
     is_own = dataset["adapter"] == "csv" and root.is_dir()

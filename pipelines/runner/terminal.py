@@ -27,9 +27,9 @@ from rich.table import Table
 from rich.text import Text
 
 from pipelines.costs.durations import duration, with_start
-from pipelines.features import step_source
 from pipelines.io.errors import ConfigError
 from pipelines.io.progress import LOG_SECONDS, RESUMED, WAITS_FOR_DATA, Logged, logged_progress
+from pipelines.labs.features import step_source
 from pipelines.plan.stage import ADDRESS, SETTINGS, Stage, Stages
 from pipelines.plan.training import parse_teacher
 from pipelines.runner.jobs import COMMAND_FAILED

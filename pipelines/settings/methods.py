@@ -37,7 +37,7 @@ def transfer_method(method: str) -> TransferMethod:
 
 
 class FeatureMethod(NamedTuple):
-    """A classifier on cached features, implemented in `pipelines.classifiers.methods`."""
+    """A classifier on cached features, implemented in `pipelines.labs.classifiers.methods`."""
 
     label: str  # Display name in reports and tables.
     # Input features: motion, motion and appearance (`videos.looks`), or those of the target's

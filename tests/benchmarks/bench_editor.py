@@ -9,9 +9,9 @@ from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from pipelines.labelling.annotate_recording import Editor
-from pipelines.labelling.local_server import local_server
-from pipelines.labelling.review import open_review
+from pipelines.labs.labelling.annotate_recording import Editor
+from pipelines.labs.labelling.local_server import local_server
+from pipelines.labs.labelling.review import open_review
 from tests.benchmarks.contest import Contest, benchmark
 from tests.browser import Browser
 from tests.editor import EditorPage

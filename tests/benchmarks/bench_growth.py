@@ -16,16 +16,16 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.classifiers.feature_classifier import TrainingVideos
-from pipelines.classifiers.motion_similarity import SimilarityClassifier
 from pipelines.clustering.kmeans import fit_kmeans
 from pipelines.data.catalog import list_videos
 from pipelines.data.manifest import Video
 from pipelines.data.select_split import shard_files
 from pipelines.data.splits import draw_folds, hold_out
-from pipelines.events.viterbi import OnlineViterbi
-from pipelines.features.motion_volume import SHAPE, frame_size, motion_volume
-from pipelines.labelling.active_learning import most_useful
+from pipelines.labs.classifiers.feature_classifier import TrainingVideos
+from pipelines.labs.classifiers.motion_similarity import SimilarityClassifier
+from pipelines.labs.events.viterbi import OnlineViterbi
+from pipelines.labs.features.motion_volume import SHAPE, frame_size, motion_volume
+from pipelines.labs.labelling.active_learning import most_useful
 from pipelines.settings.clustering import KmeansConfig
 from tests.benchmarks.contest import Contest, benchmark
 from tests.benchmarks.material import moving_texture

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import av
 
-from pipelines.annotations.observation import Observation
-from pipelines.annotations.timed_events import Event
-from pipelines.observations.labelled_video import ENCODER_OPTIONS, write_labelled_video
-from pipelines.observations.scored_recording import ScoredRecording
+from pipelines.labs.annotations.observation import Observation
+from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.observations.labelled_video import ENCODER_OPTIONS, write_labelled_video
+from pipelines.labs.observations.scored_recording import ScoredRecording
 from tests.benchmarks.contest import Contest, benchmark, cpu_seconds
 from tests.real_data import SHARED_DATA
 

@@ -14,13 +14,13 @@ import numpy as np
 import torch
 from torchvision.models.optical_flow import raft_large
 
-from pipelines.features.motion_crop import read_both
-from pipelines.features.motion_volume import FRAMES_PER_SECOND, frame_size
 from pipelines.flow import export_flow, extract_flow
 from pipelines.flow.extract_flow import FlowStore
 from pipelines.flow.methods import opencv_flow
 from pipelines.flow.raft import RaftFlow, RaftNetwork
 from pipelines.flow.tvl1 import Tvl1Solver
+from pipelines.labs.features.motion_crop import read_both
+from pipelines.labs.features.motion_volume import FRAMES_PER_SECOND, frame_size
 from pipelines.settings.motion import RaftParameters, Tvl1Parameters
 from pipelines.settings.sections import canonical
 from pipelines.video.container import video_seconds

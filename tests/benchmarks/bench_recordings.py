@@ -13,12 +13,12 @@ from unittest.mock import patch
 import av
 import cv2
 
-from pipelines.annotations.timed_events import NOTHING
-from pipelines.events import fit_detector, model_selection
-from pipelines.events.detector import ENCODER
-from pipelines.inference.event_member import EventsConfig
-from pipelines.inference.model import ModelConfig
-from pipelines.inference.model_folder import write_model
+from pipelines.labs.annotations.timed_events import NOTHING
+from pipelines.labs.events import fit_detector, model_selection
+from pipelines.labs.events.detector import ENCODER
+from pipelines.labs.inference.event_member import EventsConfig
+from pipelines.labs.inference.model import ModelConfig
+from pipelines.labs.inference.model_folder import write_model
 from pipelines.video.decoding import VideoReader
 from tests.benchmarks import drawn_recordings
 from tests.benchmarks.contest import Contest, benchmark, cpu_seconds, peak_mb

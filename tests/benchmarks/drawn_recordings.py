@@ -21,8 +21,8 @@ import av
 import cv2
 import numpy as np
 
-from pipelines.annotations.intervals import merged
-from pipelines.annotations.timed_events import Event
+from pipelines.labs.annotations.intervals import merged
+from pipelines.labs.annotations.timed_events import Event
 
 FPS, HEIGHT, WIDTH = 15, 240, 320
 SIZE = np.array([WIDTH, HEIGHT])

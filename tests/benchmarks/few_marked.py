@@ -12,12 +12,12 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.annotations.timed_events import Event
-from pipelines.events.decoding import DetectedEvent
-from pipelines.events.fit_detector import learn
-from pipelines.events.learn_events import learn_and_test
-from pipelines.events.training_recordings import AnnotatedRecording
-from pipelines.observations.metrics import Agreement, agreement, by_group, matches, tally
+from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.events.decoding import DetectedEvent
+from pipelines.labs.events.fit_detector import learn
+from pipelines.labs.events.learn_events import learn_and_test
+from pipelines.labs.events.training_recordings import AnnotatedRecording
+from pipelines.labs.observations.metrics import Agreement, agreement, by_group, matches, tally
 from tests.benchmarks.event_finders import read
 
 

@@ -17,15 +17,15 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.annotations import intervals
-from pipelines.annotations.timed_events import POINT_SECONDS, Event, with_length
-from pipelines.events.annotated_recordings import with_confirmed
-from pipelines.events.detector import EventDetector
-from pipelines.events.fit_detector import learn
-from pipelines.events.questions import Questions, question_seconds
-from pipelines.events.training_recordings import AnnotatedRecording, held_out_folds
-from pipelines.features.step_settings import STEP_SECONDS
-from pipelines.observations import metrics
+from pipelines.labs.annotations import intervals
+from pipelines.labs.annotations.timed_events import POINT_SECONDS, Event, with_length
+from pipelines.labs.events.annotated_recordings import with_confirmed
+from pipelines.labs.events.detector import EventDetector
+from pipelines.labs.events.fit_detector import learn
+from pipelines.labs.events.questions import Questions, question_seconds
+from pipelines.labs.events.training_recordings import AnnotatedRecording, held_out_folds
+from pipelines.labs.features.step_settings import STEP_SECONDS
+from pipelines.labs.observations import metrics
 from tests.benchmarks.event_finders import ENCODER, read
 
 NUM_FOLDS, NUM_MARKED = 3, 2

@@ -13,11 +13,11 @@ from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
 from sklearn.svm import SVC
 
-from pipelines.annotations.timed_events import Event, with_length
-from pipelines.events.targets import exclusive_tiers
-from pipelines.events.training_recordings import AnnotatedRecording
-from pipelines.events.viterbi import runs
-from pipelines.features.step_settings import STEP_SECONDS
+from pipelines.labs.annotations.timed_events import Event, with_length
+from pipelines.labs.events.targets import exclusive_tiers
+from pipelines.labs.events.training_recordings import AnnotatedRecording
+from pipelines.labs.events.viterbi import runs
+from pipelines.labs.features.step_settings import STEP_SECONDS
 
 # Every so many steps are learned from.
 STRIDE = 2

@@ -24,18 +24,18 @@ import numpy as np
 import pandas as pd
 
 from pipelines.data.own.recordings import Recording
-from pipelines.events import fit_with_video_network as with_video
-from pipelines.events.annotated_recordings import read_annotated_recordings, sources_of
-from pipelines.events.event_volumes import with_event_volumes
-from pipelines.events.fit_detector import fit
-from pipelines.events.learn_events import MAX_FOLDS
-from pipelines.events.model_selection import best_smoothings
-from pipelines.events.novelty import sampled_frame_rates
-from pipelines.events.training_recordings import held_out_folds
-from pipelines.events.video_scorer import FIELD
-from pipelines.features.appearance import read_encoder
-from pipelines.features.step_settings import StepSettings
-from pipelines.features.step_supply import RESULTS, StepSupply
+from pipelines.labs.events import fit_with_video_network as with_video
+from pipelines.labs.events.annotated_recordings import read_annotated_recordings, sources_of
+from pipelines.labs.events.event_volumes import with_event_volumes
+from pipelines.labs.events.fit_detector import fit
+from pipelines.labs.events.learn_events import MAX_FOLDS
+from pipelines.labs.events.model_selection import best_smoothings
+from pipelines.labs.events.novelty import sampled_frame_rates
+from pipelines.labs.events.training_recordings import held_out_folds
+from pipelines.labs.events.video_scorer import FIELD
+from pipelines.labs.features.appearance import read_encoder
+from pipelines.labs.features.step_settings import StepSettings
+from pipelines.labs.features.step_supply import RESULTS, StepSupply
 from pipelines.plan.events import VIDEO_NETWORKS
 from pipelines.plan.stage import SETTINGS, Stage, Stages
 from pipelines.video.frame_times import frame_times

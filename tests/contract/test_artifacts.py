@@ -30,19 +30,19 @@ from pipelines.data.manifest import read_manifest
 from pipelines.data.report_overlap import OVERLAP_SCHEMA
 from pipelines.data.select_source import read_source
 from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
-from pipelines.events.tested_store import read_tested
-from pipelines.features.step_store import StoredSteps
 from pipelines.flow.edge_store import EDGE_INDEX_SCHEMA, EdgeStore
 from pipelines.flow.extract_flow import FlowStore
-from pipelines.inference.predict_videos import read_results
 from pipelines.io.errors import ContractError, PipelineError
 from pipelines.io.features_store import read_features
 from pipelines.io.hdf5 import open_checked, read_text
 from pipelines.io.parquet import read_rows, read_table
 from pipelines.io.provenance import Stamp
+from pipelines.labs.events.tested_store import read_tested
+from pipelines.labs.features.step_store import StoredSteps
+from pipelines.labs.inference.predict_videos import read_results
+from pipelines.labs.student.label_with_teacher import StudentTarget
 from pipelines.models.weights import load_stored_model
 from pipelines.settings.clips import ClipConfig
-from pipelines.student.label_with_teacher import StudentTarget
 from pipelines.tables.runs_store import ROW_RUNS_SCHEMA, RUNS_SCHEMA
 from pipelines.training.history_store import HISTORY_SCHEMA
 from pipelines.trajectories.boxes_store import BoxesTable

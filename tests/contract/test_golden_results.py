@@ -21,9 +21,9 @@ import pytest
 import safetensors.numpy
 import torch
 
-from pipelines.features.step_store import StoredSteps
 from pipelines.io.features_store import read_features
 from pipelines.io.provenance import results_version
+from pipelines.labs.features.step_store import StoredSteps
 from pipelines.video.frame_store import FrameStore
 from tests.contract.files import FILES, examples
 

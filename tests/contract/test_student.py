@@ -13,11 +13,11 @@ import pandas as pd
 import pytest
 
 from pipelines import load_model
-from pipelines.classifiers.feature_classifier import raised
 from pipelines.cli.main import build_parser, main
 from pipelines.io.errors import ConfigError
-from pipelines.student.comparison import StudentComparison
-from pipelines.student.export_student import inverse_temperature
+from pipelines.labs.classifiers.feature_classifier import raised
+from pipelines.labs.student.comparison import StudentComparison
+from pipelines.labs.student.export_student import inverse_temperature
 from tests.workflow.test_installed import borrow
 from tests.workflow.workspace import REPOSITORY
 

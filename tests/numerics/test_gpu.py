@@ -8,9 +8,9 @@ import pytest
 import torch
 
 from pipelines.clustering import kmeans
-from pipelines.events.video_network import StepClassification, VideoNetwork
-from pipelines.features.video_network_inputs import INPUT_SHAPE
 from pipelines.io.errors import ConfigError
+from pipelines.labs.events.video_network import StepClassification, VideoNetwork
+from pipelines.labs.features.video_network_inputs import INPUT_SHAPE
 from pipelines.models.device import arithmetic, check_precision
 from pipelines.models.heads import build_classifier
 from pipelines.settings.clustering import KmeansConfig

@@ -6,7 +6,8 @@ import sys
 
 import pytest
 
-from pipelines.moved import MODULES
+from pipelines.io.provenance import PACKAGE, module_of, results_version
+from pipelines.moved import LABS, MODULES
 
 
 @pytest.mark.parametrize("former", ["motion.edge_store", "io.arguments", "objectives.info_nce"])
@@ -31,6 +32,21 @@ def test_every_module_that_has_another_name_is_there():
             assert importlib.util.find_spec(f"pipelines.{name}"), former
 
 
+@pytest.mark.parametrize("package", LABS)
+def test_the_labs_modules_keep_their_names(package):
+    for path in (PACKAGE / "labs" / package).glob("[!_]*.py"):
+        assert importlib.util.find_spec(f"pipelines.{package}.{path.stem}").origin == str(path)
+
+
+def test_a_moved_training_keeps_the_name_that_its_checkpoints_hash():
+    from pipelines.labs.student.train_student import TrainStudent
+
+    arguments = type("Arguments", (), {"__module__": TrainStudent.__module__})()
+
+    assert module_of(arguments) == "pipelines.student.train_student"
+    assert results_version(module_of(arguments)) == results_version("train_student")
+
+
 @pytest.mark.slow
 def test_commands_run_by_their_former_name():
     command = [sys.executable, "-m", "pipelines.frames.decode_frames", "--help"]
@@ -52,7 +68,7 @@ def test_commands_run_by_their_former_name():
 def test_a_module_that_was_split_keeps_its_names(former, name, today):
     function = getattr(importlib.import_module(f"pipelines.{former}"), name)
 
-    assert function.__module__ == f"pipelines.{today}"
+    assert function.__module__ == f"pipelines.labs.{today}"
 
 
 def test_the_loaders_of_release_011_yield_todays_batches():

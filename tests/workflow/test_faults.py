@@ -20,8 +20,8 @@ from urllib.request import urlopen
 import psutil
 import pytest
 
-from pipelines.events.tested_store import read_tested
 from pipelines.io.threads import num_processors
+from pipelines.labs.events.tested_store import read_tested
 from tests.systems.test_own_videos import write_video
 from tests.workflow.faults.sitecustomize import WORKER_FAULTS
 

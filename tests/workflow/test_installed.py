@@ -19,14 +19,14 @@ from packaging.utils import canonicalize_name
 
 from docs.scripts.make_tutorial_videos import write_recordings
 from pipelines import load_model
-from pipelines.inference.model_folder import write_model
-from pipelines.inference.search_recording import validation_of
 from pipelines.io.provenance import NAME, code_version, written_by
+from pipelines.labs.inference.model_folder import write_model
+from pipelines.labs.inference.search_recording import validation_of
 from tests.browser import Browser
 from tests.contract.conftest import produced  # noqa: F401 - a fixture
 from tests.editor import LAPTOP_PX, EditorPage, running
 from tests.encoders import write_encoder
-from tests.unit.inference.conftest import build_parts
+from tests.unit.labs.inference.conftest import build_parts
 from tests.workflow.workspace import CODE, REPOSITORY
 
 pytestmark = pytest.mark.slow

@@ -8,9 +8,9 @@ import av
 import numpy as np
 import pytest
 
-from pipelines.annotations.observed_file import read_sidecar
-from pipelines.features.step_source import read_source
-from pipelines.features.step_store import Digests, problem_of, write_part
+from pipelines.labs.annotations.observed_file import read_sidecar
+from pipelines.labs.features.step_source import read_source
+from pipelines.labs.features.step_store import Digests, problem_of, write_part
 from tests.films import write_moving_square
 from tests.workflow.workspace import Workspace, copied_code
 
@@ -162,7 +162,7 @@ def test_the_workflow_and_motion_find_share_features(tmp_path):
     find("more.csv")
     assert work.counts(table) == {"search_recording": 1, "join_events": 1}
 
-    command = code / "pipelines/features/extract_steps.py"
+    command = code / "pipelines/labs/features/extract_steps.py"
     command.write_text(command.read_text().replace("RESULTS_VERSION = ", "RESULTS_VERSION = 1"))
     counts, before = work.counts(table), stored()
     assert (counts["extract_steps"], counts["learn_events"], counts["search_recording"]) == (
@@ -213,7 +213,7 @@ def test_reports_and_tables_name_the_recordings_that_they_lack(workspace):
 @pytest.mark.slow
 def test_a_finished_model_keeps_the_time_step_of_its_release_unless_forced(tmp_path):
     earlier, folder = copied_code(tmp_path / "code"), Workspace.create(tmp_path / "work", {}).folder
-    with (earlier / "pipelines/features/step_settings.py").open("a") as module:
+    with (earlier / "pipelines/labs/features/step_settings.py").open("a") as module:
         module.write("MIN_BOUT_STEPS = 1000\n")
     config, table = write_days(folder), "results/events/days/new.csv"
     Workspace(folder, earlier, config).make(table)

@@ -7,9 +7,9 @@ import shutil
 import pandas as pd
 import pytest
 
-from pipelines.events.tested_store import read_tested, write_tested
 from pipelines.io.file_identity import digest_of
 from pipelines.io.parquet import read_stamp
+from pipelines.labs.events.tested_store import read_tested, write_tested
 from tests.pose_recordings import FPS, write_annotated
 from tests.workflow.test_recordings import write_recording
 

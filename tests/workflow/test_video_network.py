@@ -9,11 +9,11 @@ import pandas as pd
 import pytest
 
 from pipelines import find_events, load_model
-from pipelines.events import fit_with_video_network, learn_events
-from pipelines.features import step_features
 from pipelines.io.command import filled
 from pipelines.io.errors import ConfigError
-from pipelines.labelling.ask_about_recordings import prepare
+from pipelines.labs.events import fit_with_video_network, learn_events
+from pipelines.labs.features import step_features
+from pipelines.labs.labelling.ask_about_recordings import prepare
 from pipelines.plan.stage import Stage
 from pipelines.settings.datasets import CsvOptions
 from tests.films import greys, write_film

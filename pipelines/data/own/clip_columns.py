@@ -9,11 +9,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
 
-from pipelines.annotations.annotation_table import COLUMNS, AnnotationTable
-from pipelines.annotations.cells import UNCLEAR, is_missing, merged
-from pipelines.annotations.columns import Title, title
-from pipelines.annotations.timed_events import parse_seconds
 from pipelines.io.errors import DatasetError, listed
+from pipelines.labs.annotations.annotation_table import COLUMNS, AnnotationTable
+from pipelines.labs.annotations.cells import UNCLEAR, is_missing, merged
+from pipelines.labs.annotations.columns import Title, title
+from pipelines.labs.annotations.timed_events import parse_seconds
 
 MAX_FOLDS = 20
 # Matches a cross-validation fold such as "3" or "fold_3". Fold -1 means training only.

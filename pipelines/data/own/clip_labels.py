@@ -6,12 +6,6 @@ from typing import NamedTuple
 
 import msgspec
 
-from pipelines.annotations.annotation_table import (
-    AnnotationTable,
-    Rows,
-    is_user_written,
-    read_annotations,
-)
 from pipelines.data.listing import nameable_files
 from pipelines.data.own.class_folders import level_of_classes, recordings_of, ungroup_test_folders
 from pipelines.data.own.clip_columns import animals, ask_about_labels, question_on_times
@@ -22,6 +16,12 @@ from pipelines.data.own.table_sync import TableSync
 from pipelines.data.own.user_table import check_user_table
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import command_line
+from pipelines.labs.annotations.annotation_table import (
+    AnnotationTable,
+    Rows,
+    is_user_written,
+    read_annotations,
+)
 from pipelines.settings.datasets import CsvOptions
 
 

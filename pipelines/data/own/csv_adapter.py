@@ -10,14 +10,6 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
-from pipelines.annotations.annotation_table import (
-    COLUMNS,
-    NEEDED,
-    Annotation,
-    AnnotationTable,
-    read_annotations,
-)
-from pipelines.annotations.columns import column_names
 from pipelines.data.listing import Adapter, Entry, Listing, merge_entries, nameable_files, repeated
 from pipelines.data.manifest import ROLES, video_id_of
 from pipelines.data.own.recordings import (
@@ -29,8 +21,16 @@ from pipelines.data.own.recordings import (
 )
 from pipelines.io.csv_rows import check_columns, read_table
 from pipelines.io.errors import DatasetError
+from pipelines.labs.annotations.annotation_table import (
+    COLUMNS,
+    NEEDED,
+    Annotation,
+    AnnotationTable,
+    read_annotations,
+)
+from pipelines.labs.annotations.columns import column_names
+from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.settings.datasets import CsvOptions
-from pipelines.studies.annotation_files import USUAL_TABLE
 from pipelines.video.video_files import NamedFiles
 
 LAYOUT = """\

@@ -12,7 +12,6 @@ from typing import NoReturn
 
 import msgspec
 
-from pipelines.annotations.annotation_table import ROLE, Rows, is_user_written, read_annotations
 from pipelines.data.listing import nameable_files
 from pipelines.data.manifest import video_id_of
 from pipelines.data.own import known_clips, moved_rows
@@ -35,6 +34,12 @@ from pipelines.io.atomic import check_unedited, write_bytes
 from pipelines.io.csv_rows import composed, csv_bytes
 from pipelines.io.errors import ConfigError, DatasetError, listed
 from pipelines.io.file_identity import digest_of
+from pipelines.labs.annotations.annotation_table import (
+    ROLE,
+    Rows,
+    is_user_written,
+    read_annotations,
+)
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell, path_from
 

@@ -10,15 +10,6 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from pipelines.annotations.annotation_table import (
-    AnnotationTable,
-    Rows,
-    is_generated,
-    is_user_written,
-    joined_names,
-    read_annotations,
-    record_path,
-)
 from pipelines.data.catalog import explain_permission_error, options_of
 from pipelines.data.own import split_record
 from pipelines.data.own.clip_columns import (
@@ -53,6 +44,15 @@ from pipelines.data.own.user_table import check_user_table
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError
+from pipelines.labs.annotations.annotation_table import (
+    AnnotationTable,
+    Rows,
+    is_generated,
+    is_user_written,
+    joined_names,
+    read_annotations,
+    record_path,
+)
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell
 

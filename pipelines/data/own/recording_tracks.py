@@ -7,13 +7,13 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.annotations.annotation_table import class_key
-from pipelines.annotations.observation import Observation
 from pipelines.io.errors import DatasetError, did_you_mean, listed
 from pipelines.io.file_identity import sampled_digest
-from pipelines.tracks.track_files import files_of, find_track_files
-from pipelines.tracks.track_reading import FOLDER_BOXES, read_tracks
-from pipelines.tracks.tracks import Alignment, Tracks
+from pipelines.labs.annotations.annotation_table import class_key
+from pipelines.labs.annotations.observation import Observation
+from pipelines.labs.tracks.track_files import files_of, find_track_files
+from pipelines.labs.tracks.track_reading import FOLDER_BOXES, read_tracks
+from pipelines.labs.tracks.tracks import Alignment, Tracks
 
 BOXES_PREFIX = "boxes-"
 

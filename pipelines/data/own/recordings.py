@@ -16,11 +16,16 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from pipelines.annotations.annotation_table import class_key, is_generated
-from pipelines.annotations.answers import ANSWERS, Answer, read_answer_cells, read_answers
-from pipelines.annotations.assumptions import Assumption, warn_of_assumptions
-from pipelines.annotations.event_files import is_event_file
-from pipelines.annotations.intervals import (
+from pipelines.data.listing import Entry, Listing, merge_entries, nameable_files
+from pipelines.data.manifest import video_id_of
+from pipelines.data.own.recording_tracks import Tracked, match_tracks
+from pipelines.io.errors import DatasetError, listed
+from pipelines.io.file_identity import TIME_RESOLUTION_SECONDS, file_key
+from pipelines.labs.annotations.annotation_table import class_key, is_generated
+from pipelines.labs.annotations.answers import ANSWERS, Answer, read_answer_cells, read_answers
+from pipelines.labs.annotations.assumptions import Assumption, warn_of_assumptions
+from pipelines.labs.annotations.event_files import is_event_file
+from pipelines.labs.annotations.intervals import (
     ALWAYS,
     Span,
     Unobserved,
@@ -29,33 +34,28 @@ from pipelines.annotations.intervals import (
     within,
     without,
 )
-from pipelines.annotations.observation import (
+from pipelines.labs.annotations.observation import (
     Observation,
     StudyRecording,
     observed_time,
 )
-from pipelines.annotations.observed_table import (
+from pipelines.labs.annotations.observed_table import (
     ObservedTable,
     tabulate_observed,
 )
-from pipelines.annotations.other_programs import Unread
-from pipelines.annotations.study_steps import Selection
-from pipelines.annotations.timed_events import NOTHING, Event
-from pipelines.data.listing import Entry, Listing, merge_entries, nameable_files
-from pipelines.data.manifest import video_id_of
-from pipelines.data.own.recording_tracks import Tracked, match_tracks
-from pipelines.io.errors import DatasetError, listed
-from pipelines.io.file_identity import TIME_RESOLUTION_SECONDS, file_key
+from pipelines.labs.annotations.other_programs import Unread
+from pipelines.labs.annotations.study_steps import Selection
+from pipelines.labs.annotations.timed_events import NOTHING, Event
+from pipelines.labs.studies.annotation_files import USUAL_TABLE, is_answers_table, list_files
+from pipelines.labs.studies.precedence import collect_events
+from pipelines.labs.studies.study import StudySource, read_study
+from pipelines.labs.studies.study_time import check_times, count_labelled_frames
+from pipelines.labs.studies.study_videos import RecordingIndex
+from pipelines.labs.tracks.track_files import find_track_files, recordings_below
+from pipelines.labs.tracks.track_reading import read_tracks
+from pipelines.labs.tracks.tracks import CropMode
+from pipelines.labs.tracks.unused_files import track_files_below
 from pipelines.settings.datasets import CsvOptions
-from pipelines.studies.annotation_files import USUAL_TABLE, is_answers_table, list_files
-from pipelines.studies.precedence import collect_events
-from pipelines.studies.study import StudySource, read_study
-from pipelines.studies.study_time import check_times, count_labelled_frames
-from pipelines.studies.study_videos import RecordingIndex
-from pipelines.tracks.track_files import find_track_files, recordings_below
-from pipelines.tracks.track_reading import read_tracks
-from pipelines.tracks.tracks import CropMode
-from pipelines.tracks.unused_files import track_files_below
 from pipelines.video.pause_setting import read_pause_setting
 from pipelines.video.tracker_names import is_track_file
 
@@ -247,7 +247,7 @@ def _unreadable_tracks(root: Path, recordings: Collection[str]) -> dict[str, Dat
     """
     if not any(map(is_track_file, recordings)):
         return {}
-    from pipelines.tracks.recording_times import recording_times  # slow to load
+    from pipelines.labs.tracks.recording_times import recording_times  # slow to load
 
     def errors_of(read: Callable[[Path], object]) -> dict[str, DatasetError]:
         errors = {}
@@ -432,7 +432,7 @@ def _add_tracks(
 def in_seconds(recording: Recording, length: float, video: Path) -> Recording:
     """Convert frame numbers by the video's timestamps, and check the times against its length."""
     if recording.counts_frames:
-        from pipelines.tracks.recording_times import read_frame_clock  # slow to load
+        from pipelines.labs.tracks.recording_times import read_frame_clock  # slow to load
 
         clock = read_frame_clock(video, recording.num_labels).seconds
 

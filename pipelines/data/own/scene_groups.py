@@ -12,10 +12,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from pipelines.annotations.annotation_table import Rows
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.file_identity import sampled_digest
+from pipelines.labs.annotations.annotation_table import Rows
 
 if TYPE_CHECKING:
     from pipelines.video.scenes import Pair, SceneDescriptor

@@ -5,16 +5,16 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from pipelines.annotations.annotation_table import (
+from pipelines.data.manifest import Video
+from pipelines.data.splits import draw_folds
+from pipelines.io.csv_rows import composed, write_csv_rows
+from pipelines.labs.annotations.annotation_table import (
     COLUMNS,
     ROLE,
     Rows,
     read_annotations,
     record_path,
 )
-from pipelines.data.manifest import Video
-from pipelines.data.splits import draw_folds
-from pipelines.io.csv_rows import composed, write_csv_rows
 from pipelines.settings.datasets import CsvOptions
 
 # Columns of the hidden split record that the user's annotation table does not have.

@@ -4,8 +4,8 @@ import logging
 from itertools import count
 from pathlib import Path
 
-from pipelines.annotations.annotation_table import Rows
 from pipelines.io.atomic import sibling, write_bytes
+from pipelines.labs.annotations.annotation_table import Rows
 
 log = logging.getLogger(__name__)
 

@@ -5,11 +5,6 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pipelines.annotations.annotation_table import (
-    ROLE,
-    AnnotationTable,
-    Rows,
-)
 from pipelines.data.own import split_record
 from pipelines.data.own.class_folders import (
     recordings_of,
@@ -27,6 +22,11 @@ from pipelines.data.own.scene_groups import (
     scene_of,
 )
 from pipelines.io.errors import DatasetError, listed
+from pipelines.labs.annotations.annotation_table import (
+    ROLE,
+    AnnotationTable,
+    Rows,
+)
 from pipelines.settings.datasets import CsvOptions
 
 

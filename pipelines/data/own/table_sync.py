@@ -15,19 +15,6 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.annotations.annotation_table import (
-    COLUMNS,
-    ROLE,
-    AnnotationTable,
-    Rows,
-    class_key,
-    is_generated,
-    is_there,
-    joined_names,
-    read_annotations,
-    record_path,
-)
-from pipelines.annotations.event_files import is_event_file
 from pipelines.data.listing import nameable_files
 from pipelines.data.own import split_record
 from pipelines.data.own.class_folders import (
@@ -59,8 +46,21 @@ from pipelines.data.own.table_draft import (
 from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS
 from pipelines.io.errors import DatasetError, listed, typo_warnings
 from pipelines.io.system import command_line
+from pipelines.labs.annotations.annotation_table import (
+    COLUMNS,
+    ROLE,
+    AnnotationTable,
+    Rows,
+    class_key,
+    is_generated,
+    is_there,
+    joined_names,
+    read_annotations,
+    record_path,
+)
+from pipelines.labs.annotations.event_files import is_event_file
+from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.settings.datasets import CsvOptions
-from pipelines.studies.annotation_files import USUAL_TABLE
 
 
 class TableSync:

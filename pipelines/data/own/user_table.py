@@ -6,7 +6,6 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
-from pipelines.annotations.annotation_table import AnnotationTable, Rows
 from pipelines.data.own import known_clips
 from pipelines.data.own.clip_columns import columns_in_use
 from pipelines.data.own.known_clips import ClipIndex, Implied, KnownClip
@@ -16,6 +15,7 @@ from pipelines.io.atomic import write_bytes
 from pipelines.io.csv_rows import csv_bytes
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.file_identity import digest_of
+from pipelines.labs.annotations.annotation_table import AnnotationTable, Rows
 from pipelines.video.video_files import path_cell
 
 # A resolution, frame rate, codec or version in a file name, whose digits number no clip.

@@ -1,1 +1,1 @@
-from tests.unit.inference.conftest import folder, motion, videos  # noqa: F401 - fixtures
+from tests.unit.labs.inference.conftest import folder, motion, videos  # noqa: F401 - fixtures

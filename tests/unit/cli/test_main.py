@@ -19,7 +19,7 @@ def test_help_needs_no_pytorch_and_no_numpy():
 
 @pytest.mark.slow
 def test_loading_a_model_needs_no_slow_imports():
-    code = "import sys, pipelines.inference.model_folder; print(*sys.modules)"
+    code = "import sys, pipelines.labs.inference.model_folder; print(*sys.modules)"
 
     modules = subprocess.check_output([sys.executable, "-c", code], text=True).split()
 

@@ -180,7 +180,7 @@ def test_clips_of_a_model_are_labelled_together(folders, monkeypatch, folder):
     Path("broken.yaml").write_text("a: [")
     started = []
     monkeypatch.setattr(
-        "pipelines.labelling.label_clips.label_in_browser",
+        "pipelines.labs.labelling.label_clips.label_in_browser",
         lambda *arguments: started.append(arguments),
     )
 

@@ -8,10 +8,10 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from pipelines.inference.model import Model, Prediction
 from pipelines.io.errors import PipelineError
 from pipelines.io.system import lock
 from pipelines.io.unfinished import Unfinished
+from pipelines.labs.inference.model import Model, Prediction
 
 
 @pytest.fixture

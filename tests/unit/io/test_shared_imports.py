@@ -204,8 +204,8 @@ def test_a_folder_that_takes_no_socket_has_no_server():
 def test_importing_the_jobs_starts_neither_cuda_nor_openmp():
     """Neither works in a fork of a process that has used it: OpenMP would hang."""
     modules = [
-        f"pipelines.{path.parent.name}.{path.stem}"
-        for path in sorted(ROOT.glob("pipelines/*/*.py"))
+        ".".join(path.relative_to(ROOT).with_suffix("").parts)
+        for path in sorted(ROOT.glob("pipelines/**/*.py"))
         if re.search(r"^    run\(", path.read_text(), re.MULTILINE)
     ]
     program = f"""

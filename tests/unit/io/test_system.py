@@ -10,11 +10,11 @@ from pathlib import Path, PureWindowsPath
 import pytest
 
 from pipelines.cli.train import write_settings
-from pipelines.events.event_exports import event_paths
 from pipelines.io import atomic, system
 from pipelines.io.atomic import atomic_path, check_unedited, sibling, write_text
 from pipelines.io.errors import PipelineError
 from pipelines.io.link_result import link
+from pipelines.labs.events.event_exports import event_paths
 from pipelines.video.video_files import NamedFiles
 
 pytestmark = pytest.mark.portable

@@ -7,14 +7,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from pipelines.events.detections import Searched
-from pipelines.events.find_events import Searcher, search_all
-from pipelines.features.step_settings import StepSettings
-from pipelines.features.step_source import StepSource
-from pipelines.features.step_store import Digests, write_part
-from pipelines.features.step_supply import RESULTS, StepSupply
 from pipelines.io.atomic import write_text
 from pipelines.io.unfinished import Unfinished
+from pipelines.labs.events.detections import Searched
+from pipelines.labs.events.find_events import Searcher, search_all
+from pipelines.labs.features.step_settings import StepSettings
+from pipelines.labs.features.step_source import StepSource
+from pipelines.labs.features.step_store import Digests, write_part
+from pipelines.labs.features.step_supply import RESULTS, StepSupply
 from pipelines.plan import events
 from tests.films import write_moving_square
 
@@ -71,7 +71,7 @@ def test_tracks_that_change_between_the_samples_are_extracted_again(planned):
 def test_only_a_recordings_own_boxes_count(planned, monkeypatch, stored_by):
     (boxes := Path("rec/boxes.csv")).write_text(BOXES)
     with monkeypatch.context() as patch:
-        for module in ("data.own.recording_tracks", "features.step_store"):
+        for module in ("data.own.recording_tracks", "labs.features.step_store"):
             if "0.11" in stored_by:
                 patch.setattr(f"pipelines.{module}.boxes_digest", lambda *_: "")
         plan, trained = planned()

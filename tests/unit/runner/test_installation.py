@@ -6,8 +6,12 @@ from pipelines.io.errors import ConfigError
 from pipelines.runner.installation import check_commands
 
 DEFAULT_MODEL = (
-    *("features.describe_looks", "classifiers.classify_videos", "inference.export_model"),
-    *("events.learn_events", "web_pages.build_page", "labelling.label_clips"),
+    *(
+        "labs.features.describe_looks",
+        "labs.classifiers.classify_videos",
+        "labs.inference.export_model",
+    ),
+    *("labs.events.learn_events", "labs.web_pages.build_page", "labs.labelling.label_clips"),
 )
 
 
@@ -21,4 +25,4 @@ def test_only_commands_with_networks_are_refused_without_torch(monkeypatch):
 
     check_commands(f"pipelines.{name}" for name in DEFAULT_MODEL)
     with pytest.raises(ConfigError, match="needs torch"):
-        check_commands(["pipelines.web_pages.build_page", "pipelines.figures.draw_clusters"])
+        check_commands(["pipelines.labs.web_pages.build_page", "pipelines.figures.draw_clusters"])

@@ -10,7 +10,7 @@ from docs.scripts.simulate_coverage import Design, clip_coverage, coverage, even
 from pipelines import PipelineError, paired_gains
 from pipelines.evaluation.intervals import crossed_estimate
 from pipelines.evaluation.metrics import Repeat, score_tests
-from pipelines.observations.metrics import Tally, agreement
+from pipelines.labs.observations.metrics import Tally, agreement
 from pipelines.tables.counts import counted, estimate, score_interval, summarise, undivided
 from pipelines.tables.counts_store import TableCounts, read_counts, write_counts
 

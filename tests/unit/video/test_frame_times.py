@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipelines.events.decoding import DetectedEvent
-from pipelines.events.detections import Detections, Searched
-from pipelines.events.event_exports import write_events
-from pipelines.observations.reading import read_observations
-from pipelines.studies.study import StudySource
+from pipelines.labs.events.decoding import DetectedEvent
+from pipelines.labs.events.detections import Detections, Searched
+from pipelines.labs.events.event_exports import write_events
+from pipelines.labs.observations.reading import read_observations
+from pipelines.labs.studies.study import StudySource
 from pipelines.video.decoding import VideoReader
 from pipelines.video.frame_times import frame_times
 from tests.films import greys, write_film

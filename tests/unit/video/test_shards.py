@@ -8,7 +8,7 @@ from pipelines.io.features_store import read_features
 from pipelines.video.probed_files import ProbedFile, Problem, read_problems
 from pipelines.video.shards import VideoArguments, write_shard_features
 
-STAMP = {"module": "pipelines.classifiers.look"}
+STAMP = {"module": "pipelines.labs.classifiers.look"}
 
 
 def video(name):

@@ -8,10 +8,10 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from pipelines.annotations.annotation_table import class_key, one_spelling
-from pipelines.annotations.columns import column_names
 from pipelines.io.csv_rows import Form, as_cell, composed, read_table, write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError
+from pipelines.labs.annotations.annotation_table import class_key, one_spelling
+from pipelines.labs.annotations.columns import column_names
 from pipelines.settings.config_file import check_config_file
 from pipelines.video.video_files import NamedFiles, path_below, path_cell, plain_path
 

@@ -5,7 +5,7 @@ import pytest
 from pipelines.data.catalog import list_videos
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.errors import ConfigError, DatasetError
-from tests.unit.annotations.test_annotation_table import add
+from tests.unit.labs.annotations.test_annotation_table import add
 
 
 def classes(root, **keys):

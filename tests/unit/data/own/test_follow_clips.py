@@ -14,8 +14,8 @@ from pipelines.data.own.manual_labels import set_label
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import DatasetError
-from pipelines.labelling.labelled_clips import ClipFolder
-from pipelines.web_pages.findings import scope
+from pipelines.labs.labelling.labelled_clips import ClipFolder
+from pipelines.labs.web_pages.findings import scope
 from tests.unit.data.own.test_random_splits import (
     SPLITS,
     add,

@@ -3,9 +3,9 @@ import pytest
 import pipelines
 from pipelines.data.own.csv_adapter import annotated
 from pipelines.data.own.recordings import in_seconds
-from pipelines.inference.paths import video_paths
+from pipelines.labs.inference.paths import video_paths
+from pipelines.labs.tracks.unused_files import why_no_recordings
 from pipelines.settings.datasets import CsvOptions
-from pipelines.tracks.unused_files import why_no_recordings
 from tests.pose_recordings import write_annotated, write_simba_project
 
 

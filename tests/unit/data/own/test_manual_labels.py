@@ -10,7 +10,7 @@ from pipelines.data.own import manual_labels
 from pipelines.data.own.manual_labels import add_labels, write_label_table
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.errors import DatasetError
-from tests.unit.annotations.test_annotation_table import add
+from tests.unit.labs.annotations.test_annotation_table import add
 
 pytestmark = pytest.mark.portable
 

@@ -12,8 +12,8 @@ import pytest
 from pipelines.data.catalog import list_videos
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.data.own.scene_groups import scene_of
+from pipelines.labs.web_pages.findings import scope
 from pipelines.video.scenes import describe_scene, find_scenes
-from pipelines.web_pages.findings import scope
 from tests.films import write_film
 from tests.unit.plan.conftest import make_plan as make_plan
 

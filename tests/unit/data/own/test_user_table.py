@@ -8,7 +8,7 @@ import pytest
 from pipelines.data.own.clip_labels import read_clip_labels
 from pipelines.data.own.known_clips import index_path
 from pipelines.io.errors import DatasetError
-from pipelines.labelling.labelled_clips import ClipFolder
+from pipelines.labs.labelling.labelled_clips import ClipFolder
 from pipelines.settings.datasets import CsvOptions
 from tests.unit.data.own.test_follow_clips import (  # noqa: F401 - fixtures
     ROOT,

@@ -1,0 +1,1 @@
+"""The tools for labs: classifiers for their own clips, and events in their recordings."""

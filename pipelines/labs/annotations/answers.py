@@ -1,0 +1,93 @@
+"""Read and write the answers to `motion ask`: does an interval show a class, yes or no?
+
+Answers are stored apart from other annotations because they are partial labels: they don't cover
+the rest of the recording, and a "no" applies to one class only.
+"""
+
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.io.atomic import check_unedited, update_file
+from pipelines.io.csv_rows import CsvRow, Form, Table, read_table, write_csv_rows
+from pipelines.io.errors import DatasetError
+from pipelines.labs.annotations.sheets import EventFile
+from pipelines.labs.annotations.timed_events import Event, checked, parse_seconds, seconds_text
+from pipelines.labs.annotations.variable_columns import is_missing_value
+from pipelines.video.video_files import path_cell
+
+ANSWERS = "answers.csv"
+ANSWER_COLUMNS = ("video", "start", "end", "label", "answer", "subject")
+# Legacy (0.12): the warning about its models.
+SCORED_ANSWERS = (
+    "An earlier release trained this model, and scored the answers to `motion ask` as annotations. "
+    "Its scores and verdicts may be wrong; renew them with `motion train FOLDER --force`."
+)
+_NEEDED = ANSWER_COLUMNS[:-1]
+_MEANINGS = {"yes": True, "y": True, "no": False, "n": False}
+
+
+class Answer(NamedTuple):
+    event: Event
+    is_yes: bool
+
+
+def has_answers(file: EventFile) -> bool:
+    """Return whether a file is the table of `motion ask`, or a copy of it under another name."""
+    return file.has_columns(_NEEDED if file.path.name == ANSWERS else ANSWER_COLUMNS)
+
+
+def read_answers(path: Path) -> list[tuple[str, Answer]]:
+    """Return (recording, answer) pairs, skipping unanswered rows."""
+    rows = [row for row in _read(path).rows if row.values["answer"]]
+    return [(row.values["video"], _answer(path, row)) for row in rows]
+
+
+def read_answer_cells(path: Path) -> list[tuple[str, str, str]]:
+    """Return (recording, column, value) for the subject, and for added columns such as group."""
+    return [
+        (row.values["video"], column, value)
+        for row in _read(path).rows
+        for column, value in row.values.items()
+        if column not in _NEEDED and not is_missing_value(value)
+    ]
+
+
+def write_answer(path: Path, video: str, event: Event, is_yes: bool | None) -> None:
+    """Save an answer, replacing any earlier one to the same question; None deletes it."""
+    question = {
+        "video": path_cell(video),
+        "start": seconds_text(event.start),
+        "end": seconds_text(event.end),
+        "label": event.label,
+        "subject": event.subject,
+    }
+
+    def update() -> None:
+        table = _read(path)
+        rows = [
+            row.values
+            for row in table.rows
+            if any(row.values.get(name, "") != text for name, text in question.items())
+        ]
+        if is_yes is not None:
+            rows.append(question | {"answer": "yes" if is_yes else "no"})
+        check_unedited(path, table.form.digest)
+        write_csv_rows(path, [*dict.fromkeys([*table.columns, *ANSWER_COLUMNS])], rows, table.form)
+
+    update_file(path, update)
+
+
+def _read(path: Path) -> Table:
+    return read_table(path, _NEEDED) if path.exists() else Table([*ANSWER_COLUMNS], [], Form())
+
+
+def _answer(path: Path, row: CsvRow) -> Answer:
+    location, values = f"{path} line {row.line}", row.values
+    if values["answer"].casefold() not in _MEANINGS or not values["label"]:
+        raise DatasetError(
+            f"{location}: expected a label and the answer yes or no, found {values['label']!r} and "
+            f"{values['answer']!r}"
+        )
+    start, end = (parse_seconds(values[name], location) for name in ("start", "end"))
+    event = checked(Event(start, end, values["label"], values.get("subject", "")), location)
+    return Answer(event, _MEANINGS[values["answer"].casefold()])

@@ -1,0 +1,154 @@
+"""Read logs with a row for each start and each stop, as of The Observer and EthoVision."""
+
+import math
+import re
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from pipelines.io.csv_rows import CsvRow, Row, Sheet
+from pipelines.io.errors import DatasetError, listed
+from pipelines.labs.annotations.boris import LogEntry, paired
+from pipelines.labs.annotations.cells import is_missing
+from pipelines.labs.annotations.columns import event_columns, title, words_of
+from pipelines.labs.annotations.observation import Annotations, Observation
+from pipelines.labs.annotations.sheets import header_indices, sheet_format
+from pipelines.labs.annotations.table_names import recording_name
+from pipelines.labs.annotations.time_cells import time_reader, without_days
+
+_KINDS = {
+    **dict.fromkeys(("state start", "start", "begin", "onset", "on"), "start"),
+    **dict.fromkeys(("state stop", "stop", "end", "offset", "off"), "stop"),
+    **dict.fromkeys(("state point", "point event", "point"), "point"),
+}
+# The titles of Noldus' programs, in order of preference.
+_TITLES = {
+    "start": (
+        *("time relative sf", "relative time seconds", "time relative hmsf", "time relative hms"),
+        "trial time",
+    ),
+    "duration": ("duration sf",),
+    "video": ("observation", "observation name"),
+    "log": ("event log", "event log file name"),
+}
+
+
+class Log(NamedTuple):
+    sheet: Sheet
+    header: Row
+    columns: Mapping[str, int]  # by canonical name; "kind" tells starts from stops
+
+
+def _words(text: str) -> str:
+    return " ".join(words_of(text))
+
+
+def find_log(sheet: Sheet) -> Log | None:
+    for index in header_indices(sheet):
+        header, *rows = sheet.head[index:]
+        titles = [*map(_words, header.cells)]
+        if not any(title(text).kinds & {"label", "event"} for text in titles):
+            continue
+        kinds = [
+            number
+            for number, text in enumerate(titles)
+            if _has_kinds(text, [row.cells[number] for row in rows])
+        ]
+        if not kinds:
+            continue
+        # EthoVision's "Recording time" does not name a recording.
+        skipped = titles[kinds[-1]], "recording time"
+        names = event_columns(["" if _words(text) in skipped else text for text in header.cells])
+        columns = {name: names.index(name) for name in names if name} | {"kind": kinds[-1]}
+        for name, known in _TITLES.items():
+            for text in filter(titles.__contains__, known):
+                columns.setdefault(name, titles.index(text))
+        if times := [n for n, text in enumerate(titles) if title(text).role == "time"]:
+            columns.setdefault("start", times[0])
+        if {"start", "label"} <= columns.keys():
+            return Log(sheet, header, columns)
+    return None
+
+
+def _has_kinds(column: str, cells: Sequence[str]) -> bool:
+    kinds = [*filter(_KINDS.get, map(_words, cells))]
+    # In a column such as `light`, on and off are conditions.
+    is_clear = {*kinds} - {"on", "off"} or re.search("type|stat|event", column)
+    is_noldus = any(kind.startswith("state ") for kind in kinds)
+    return is_noldus or (bool(is_clear) and 2 * len(kinds) > sum(map(bool, cells)))
+
+
+def has_stop_rows(log: Log) -> bool:
+    """Return whether a table that could list whole events also has rows for their stops."""
+    if not {"end", "duration"} & log.columns.keys():
+        return False
+    stops = [row.values for row in _rows(log) if _KINDS.get(_words(row.values["kind"])) == "stop"]
+    return bool(stops) and all(
+        not re.search("[1-9]", values.get("duration", ""))
+        and values.get("end", "") in ("", values["start"])
+        for values in stops
+    )
+
+
+def _rows(log: Log) -> list[CsvRow]:
+    lines, cells = log.sheet.columns(log.header, log.columns.values())
+    default = {"video": recording_name(log.sheet.path)}
+    return [
+        CsvRow(line, default | {name: cells[index][row] for name, index in log.columns.items()})
+        for row, line in enumerate(lines)
+    ]
+
+
+def read_log(log: Log, last_stop: float = math.nan) -> Annotations:
+    """Pair starts with stops. A start without one lasts for its duration, or until `last_stop`."""
+    path, rows = log.sheet.path, list[CsvRow]()
+    others: list[CsvRow] = []
+    for row in _rows(log):
+        is_event = _words(row.values["kind"]) in _KINDS and not is_missing(row.values["label"])
+        (rows if is_event else others).append(row)
+    units = {
+        name: re.sub("frame$", "frames", title(log.header.cells[index]).unit or "seconds")
+        for name, index in log.columns.items()
+        if name in ("start", "duration")
+    }
+    rows = without_days(rows, [name for name in units if units[name] == "seconds"])
+    seconds = time_reader(path, rows, units)
+    modifiers = [name for name in log.columns if name.startswith("modifier")]
+    # As keys, the entries that The Observer repeats in several result containers count once.
+    entries: dict[tuple[str, str], dict[str, dict[LogEntry, CsvRow]]]
+    entries = defaultdict(lambda: defaultdict(dict))
+    groups = {row.values["video"]: row.values["group"] for row in rows if row.values.get("group")}
+    for row in rows:
+        values = defaultdict(str, row.values)
+        if not values["video"]:
+            raise DatasetError(f"{path} line {row.line}: expected a recording's name in every row")
+        modified = "|".join(filter(None, map(values.get, modifiers)))
+        entry = LogEntry(seconds(row, "start"), values["subject"], values["label"], modified)
+        entries[values["video"], values["log"]][_KINDS[_words(values["kind"])]][entry] = row
+    in_frames, has_modifiers, observations = units["start"] == "frames", bool(modifiers), []
+    for (video, name), by_kind in entries.items():
+        events, unpaired = paired(by_kind["start"], by_kind["stop"])
+        events += [entry.until(entry.time) for entry in by_kind["point"]]
+        for entry in unpaired:
+            row = by_kind["start"].get(entry) or by_kind["stop"][entry]
+            has_duration = row.values.get("duration") and len({*units.values()}) == 1
+            is_last = all(one[1:] != entry[1:] or one <= entry for one in by_kind["start"])
+            end = last_stop if is_last else math.nan
+            if has_duration:
+                end = entry.time + seconds(row, "duration")
+            if entry not in by_kind["start"] or not end > entry.time:
+                raise DatasetError(
+                    f"{path} line {row.line}: expected a start and a stop of {entry.label}, found "
+                    f"only {row.values['kind']}. Add the missing row, or delete this one"
+                )
+            events.append(entry.until(round(end, 6)))
+        one = Observation(video, sorted(events), name=name, counts_frames=in_frames)
+        observations.append(one._replace(group=groups.get(video, ""), has_modifiers=has_modifiers))
+    lines = listed([str(row.line) for row in others], 5)
+    remark = f"{path}: ignored rows that are no start, stop or point of a behaviour: line {lines}"
+    return Annotations(observations, [remark] if others else [])
+
+
+LOG = sheet_format(find_log, read_log)
+# These have the columns of an event table too, so they are tried before it.
+LOG_WITH_DURATIONS = LOG._replace(recognise=lambda f: any(map(has_stop_rows, f.layouts(find_log))))

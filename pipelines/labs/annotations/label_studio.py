@@ -1,0 +1,160 @@
+"""Read Label Studio's video exports: JSON, JSON-MIN, and CSV with JSON cells.
+
+TimelineLabels ranges are 1-based frame numbers with an inclusive end. The older video template
+annotates the audio track, in seconds.
+"""
+
+import json
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+from pipelines.io.csv_rows import TABLE_ENDINGS, CsvRow
+from pipelines.io.errors import DatasetError
+from pipelines.labs.annotations.assumptions import Assumption
+from pipelines.labs.annotations.observation import Annotations, Observation
+from pipelines.labs.annotations.sheets import EventFile, Format
+from pipelines.labs.annotations.study_steps import Observations, StudySteps
+from pipelines.labs.annotations.timed_events import Event, checked
+from pipelines.video.video_files import VIDEOS
+
+CSV_COLUMNS = ("annotation_id", "annotator")
+# The prefix that Label Studio adds to uploaded files.
+_UPLOADED = re.compile(r".*/data/upload/(?:\d+/)?[0-9a-f]+-(?=[^/]+$)")
+# Annotation metadata, which JSON-MIN and CSV exports store among the task's data fields.
+_ABOUT_ANNOTATION = frozenset({*CSV_COLUMNS, "created_at", "updated_at", "lead_time", "history"})
+_VIDEO_NAME = re.compile(
+    rf"({'|'.join(map(re.escape, sorted(VIDEOS.extensions)))})($|[?#&])", re.IGNORECASE
+)
+# Common names of the data field that `frameRate="$fps"` in a <Video> tag refers to.
+_FRAME_RATE = re.compile(r"(video)?(fps|framerate|framespersecond)")
+_JSON_KEYS = r'(?s)\s*\[.*?"(annotations|annotator|annotation_id|timelinelabels|framesCount)"'
+_FROM_TASK = "Label Studio"  # the details of its observations
+
+
+def _has_events(file: EventFile) -> bool:
+    if file.has_columns(CSV_COLUMNS):
+        # Timeline labels are JSON lists; the class of a whole video is plain text.
+        rows = file.table(CSV_COLUMNS).rows
+        return any(text[:1] == "[" for row in rows for text in row.values.values())
+    if file.ending != ".json" or not re.match(_JSON_KEYS, file.beginning):
+        return False
+    content = file.path.read_bytes()
+    if b'"timelinelabels"' in content:
+        return True
+    if b'"labels"' in content and b'"annotation' in content:
+        with suppress(DatasetError):
+            return any(observation.events for observation in _read(file).observations)
+    return False
+
+
+def _read(file: EventFile) -> Annotations:
+    path, observations, uses_frame_rate = file.path, [], False
+    try:
+        if file.ending == ".json":
+            tasks = json.loads(path.read_bytes())
+        else:
+            tasks = [*map(_parsed, file.table(CSV_COLUMNS).rows)]
+        # If a video has several annotations, the last one wins.
+        for task in sorted(tasks, key=_precedence):
+            data: Mapping[str, Any] = task.get("data", task)
+            if not (video := _video(data)):
+                continue
+            uses_frame_rate |= not _frame_rate(data)
+            rate, location = _frame_rate(data) or file.frame_rate, f"{path}, {video}"
+            for name, regions in _regions(task).items():
+                events = [checked(e, location) for region in regions for e in _events(region, rate)]
+                observations.append(Observation(video, events, name=name, details=_FROM_TASK))
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
+        raise DatasetError(
+            f"{path}: expected events that Label Studio has exported, found {error!r}"
+        ) from error
+    return Annotations(observations, uses_frame_rate=uses_frame_rate)
+
+
+class _Steps(StudySteps):
+    def reconcile(
+        self, sides: Sequence[Observations], assumptions: list[Assumption]
+    ) -> Sequence[Observations]:
+        return [*map(_keep_last_annotation, sides)]
+
+
+def _keep_last_annotation(observations: Observations) -> Observations:
+    """Keep one annotation of a video in each export; `_read` puts the preferred one last."""
+    last_in_file = {observation.file: observation for observation in observations}
+    return [
+        observation
+        for observation in observations
+        if observation.details != _FROM_TASK or observation is last_in_file[observation.file]
+    ]
+
+
+EXPORT = Format({".json", *TABLE_ENDINGS}, _read, _has_events, steps=_Steps())
+
+
+def _parsed(row: CsvRow) -> dict[str, Any]:
+    return {
+        name: json.loads(text) if text[:1] == "[" else text for name, text in row.values.items()
+    }
+
+
+def _regions(task: Mapping[str, Any]) -> dict[str, list[Mapping[str, Any]]]:
+    """Return the regions of each of a task's annotations; {} if the task is unannotated.
+
+    The annotation flagged as ground truth, or else the newest, comes last.
+    """
+    if "annotations" in task:
+        return {
+            f"annotation {annotation.get('id', number)}": [
+                one["value"] for one in annotation["result"]
+            ]
+            for number, annotation in enumerate(sorted(task["annotations"], key=_precedence), 1)
+            if not annotation.get("was_cancelled")
+        }
+    if not task.get("annotation_id"):
+        return {}
+    # JSON-MIN and CSV have a row for each annotation, and no fixed key for its regions.
+    lists = (value for value in task.values() if isinstance(value, list))
+    valid_regions: list[Mapping[str, Any]]
+    valid_regions = [region for regions in lists for region in regions if isinstance(region, dict)]
+    return {f"annotation {task['annotation_id']}": valid_regions}
+
+
+def _precedence(annotation: Mapping[str, Any]) -> tuple[bool, str]:
+    changed = annotation.get("updated_at") or annotation.get("created_at") or ""
+    return bool(annotation.get("ground_truth")), str(changed)
+
+
+def _events(region: Mapping[str, Any], frame_rate: float) -> Iterator[Event]:
+    """Yield a region's events. Bounding boxes also have timeline labels, but no ranges."""
+    for label in region.get("timelinelabels", ()):
+        for part in region.get("ranges", ()):
+            start, end = (part["start"] - 1) / frame_rate, part["end"] / frame_rate
+            yield Event(round(start, 6), round(end, 6), label)
+    # In text regions, start and end are character offsets.
+    if "text" not in region and {"start", "end"} <= region.keys():
+        for label in region.get("labels", ()):
+            yield Event(round(float(region["start"]), 6), round(float(region["end"]), 6), label)
+
+
+def _frame_rate(data: Mapping[str, Any]) -> float:
+    for name, value in data.items():
+        if _FRAME_RATE.fullmatch(re.sub(r"[\W_]", "", name.lower())):
+            with suppress(ValueError, TypeError):
+                return float(value)
+    return 0.0
+
+
+def _video(data: Mapping[str, Any]) -> str:
+    """Return the video's path or URL from any field of a task's data; "" if there is none."""
+    texts = {
+        name: value
+        for name, value in data.items()
+        if isinstance(value, str) and name not in _ABOUT_ANNOTATION
+    }
+    video_names = [text for text in texts.values() if _VIDEO_NAME.search(text)]
+    # A URL need not contain the file extension.
+    urls = [text for text in texts.values() if "/" in text]
+    candidates = [*filter(None, [texts.get("video")]), *video_names, *urls]
+    return _UPLOADED.sub("", candidates[0]) if candidates else ""

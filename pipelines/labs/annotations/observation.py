@@ -1,0 +1,379 @@
+"""Data model of behavioural observations: subjects, observed time, ethogram and events.
+
+Every reader returns observations. A study combines them, and `observed_table` says what they cover.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from enum import IntEnum
+from pathlib import Path
+from typing import Literal, NamedTuple
+
+from pipelines.labs.annotations.annotation_table import class_key, one_spelling
+from pipelines.labs.annotations.intervals import ALWAYS, Span, merged, shared, within, without
+from pipelines.labs.annotations.search_record import SearchRecord
+from pipelines.labs.annotations.skipped import NONE_SKIPPED, Skipped
+from pipelines.labs.annotations.timed_events import NOTHING, Event
+
+# Joins a behaviour and its modifiers, as in groom|self. BORIS allows it in neither.
+MODIFIER_SEPARATOR = "|"
+# Name of the independent variable that lists the observed subjects, separated by commas.
+SUBJECTS_VARIABLE = "observed subjects"
+# Subject -> name -> value, such as a treatment. Those of the subject "" apply to all.
+Variables = Mapping[str, Mapping[str, str]]
+NO_VARIABLES: Variables = {}
+Decision = Literal["unchecked", "accepted", "changed", "deleted", "added"]
+
+
+class Origin(IntEnum):
+    """The kind of file; of two that code the same, the lower is preferred."""
+
+    EVENTS = 0
+    FRAME_TABLE = 1
+    POSE_TABLE = 2
+
+
+class CodingScheme(NamedTuple):
+    """The behaviours and subjects that a file declares. Their names are case-sensitive."""
+
+    behaviours: frozenset[str] = frozenset()
+    points: frozenset[str] = frozenset()  # the behaviours that are exported as point events
+    subjects: frozenset[str] = frozenset()  # "" means no subject
+    is_closed: bool = False  # whether the observer could code only the declared behaviours
+    unused: frozenset[str] = frozenset()  # behaviours of an ethogram that the file never uses
+    exclusions: frozenset[tuple[str, str]] = frozenset()  # exclusive states, as (a, b) and (b, a)
+    added: frozenset[str] = frozenset()  # behaviours that a person may have added to a model's
+
+    @classmethod
+    def closed(cls, behaviours: Iterable[str], events: Iterable[Event]) -> "CodingScheme":
+        """Return a scheme that allows only `behaviours` and the labels used in `events`."""
+        by_key = {class_key(label): label for label in sorted({event.label for event in events})}
+        declared = {*behaviours}
+        added = {by_key[key] for key in by_key.keys() - {NOTHING, *map(class_key, declared)}}
+        return cls(frozenset(declared | added), is_closed=True)
+
+
+class Chapter(NamedTuple):
+    """One of several videos that were coded in sequence. Times count from this video's start."""
+
+    session: str = ""  # identifies the sequence; empty for a video that was coded alone
+    number: int = 0
+    split_bouts: Sequence[Event] = ()  # the whole bouts of which this video has only a piece
+    # For each subject and label, the time from its first to its last event in all the videos.
+    extents: Sequence[Event] = ()
+    # All videos of the sequence, observed or not: their names in the file, and seconds if known.
+    playlist: tuple[tuple[str, float], ...] = ()
+
+
+class Mark(NamedTuple):
+    """An interval in which no event of some classes is wrong or missing."""
+
+    start: float
+    end: float
+    classes: frozenset[str] | None = None  # None means all
+
+    def covers(self, label: str) -> bool:
+        return self.classes is None or class_key(label) in map(class_key, self.classes)
+
+
+class Review(NamedTuple):
+    """The parts of a recording's detections that a person has checked in `motion label`."""
+
+    marks: Sequence[Mark] = ()
+    checked: Sequence[Event] = ()  # single events that were accepted, corrected or added
+    decisions: Sequence[tuple[Event, Decision]] | None = None  # None without the original events
+    is_blind: bool = False
+    earlier_models: Sequence[str] = ()
+    # The files of earlier rounds, and whether each is still as it was when it was taken over.
+    continued: Mapping[Path, bool] = {}
+
+    @property
+    def intervals(self) -> list[Span]:
+        return merged(mark[:2] for mark in self.marks)
+
+    @property
+    def classes(self) -> frozenset[str]:
+        """The classes that some mark lists."""
+        return frozenset(label for mark in self.marks for label in mark.classes or ())
+
+    def time(self, label: str) -> list[Span]:
+        return merged(mark[:2] for mark in self.marks if mark.covers(label))
+
+
+class Observation(NamedTuple):
+    """The events that one observer, a person or a model, recorded for one video."""
+
+    video: str
+    events: Sequence[Event] = ()
+    intervals: Sequence[Span] = (ALWAYS,)  # the observed time, sorted and disjoint
+    scheme: CodingScheme = CodingScheme()
+    subjects: tuple[str, ...] = ()  # observed subjects; empty if the file does not list them
+    seconds: float = 0.0  # the video's length according to the file; 0 if unknown
+    fps: float = 0.0
+    name: str = ""  # distinguishes several observations of one video
+    unobserved: Mapping[str, Sequence[Span]] = {}  # behaviour -> time that is not labelled for it
+    skipped_subjects: frozenset[str] = frozenset()  # those that count in another observation
+    group: str = ""  # recordings of one group share a cross-validation fold
+    file: Path = Path()
+    origin: Origin = Origin.EVENTS
+    counts_frames: bool = False  # whether all times are frame numbers
+    num_frames: int = 0  # the video's length according to a format with labels by frame
+    is_complete: bool = False  # all marked, regardless of the settings
+    has_gaps: bool = False  # whether some of its events could not be read
+    has_modifiers: bool = False  # whether labels may end with modifiers
+    is_predicted: bool = False  # whether a model wrote it; it may have been corrected since
+    is_guessed: bool = False  # whether its columns may be zones or stimuli instead of behaviours
+    tracks: Mapping[str, str] = {}  # subject -> its name in the track file, if that differs
+    chapter: Chapter = Chapter()
+    presumed_subjects: frozenset[str] = frozenset()  # those of the scheme that were likely present
+    details: object = None  # what only the format's `StudySteps` read; its module has the type
+    variables: Variables = NO_VARIABLES
+    search: SearchRecord | None = None  # if `motion find` wrote it, after release 0.8
+    is_unedited: bool = False  # whether the events are known to be exactly those of that search
+    review: Review | None = None
+    has_guessed_subjects: bool = False  # whether `subjects` come from the option `zeros`
+
+    @property
+    def title(self) -> str:
+        return f"{self.name} in {self.file}" if self.name else str(self.file)
+
+    @property
+    def is_detected(self) -> bool:
+        """Whether its events began as a model's."""
+        return self.is_predicted or self.search is not None or self.review is not None
+
+    @property
+    def is_explicit(self) -> bool:
+        """Whether the absence of events is stated too."""
+        return self.is_complete or self.is_detected
+
+    @property
+    def is_blank(self) -> bool:
+        """Whether it states nothing, and so may not be coded yet."""
+        return not (self.events or self.chapter.extents or self.subjects or self.is_explicit)
+
+    @property
+    def coded_subjects(self) -> set[str]:
+        return {event.subject for event in self.events if event.label != NOTHING}
+
+    @property
+    def stated_subjects(self) -> set[str]:
+        """The names that have events in any chapter, or that the file lists."""
+        listed_subjects = () if self.has_guessed_subjects else self.subjects
+        return self.session_subjects.union(listed_subjects) - {""}
+
+    @property
+    def session_subjects(self) -> set[str]:
+        """The subjects with events in this video or another chapter."""
+        return self.coded_subjects | {event.subject for event in self.chapter.extents}
+
+    @property
+    def coded_behaviours(self) -> set[str]:
+        return {behaviour_of(event.label) for event in self.events} - {NOTHING}
+
+    @property
+    def behaviours(self) -> set[str]:
+        return self.coded_behaviours | self.scheme.behaviours
+
+    @property
+    def model_behaviours(self) -> set[str]:
+        """The behaviours that a model has searched the whole recording for."""
+        return self.behaviours - self.scheme.added if self.is_predicted or self.search else set()
+
+    def watches_subject(self, subject: str) -> bool:
+        declared = self.subjects or self.scheme.subjects
+        return subject not in self.skipped_subjects and (not declared or subject in declared)
+
+    def observed(self, label: str) -> list[Span]:
+        """Return the intervals that are labelled for a behaviour."""
+        behaviour = label if label in self.scheme.behaviours else behaviour_of(label)
+        if self.scheme.is_closed and behaviour not in self.scheme.behaviours:
+            return []
+        return without(self.intervals, self.unobserved.get(behaviour, ()))
+
+    def labelled_in(self, spans: Mapping[str, Sequence[Span]]) -> "Observation":
+        """Set the observed time from that of each behaviour."""
+        intervals = merged(span for of_label in spans.values() for span in of_label)
+        gaps = {label: without(intervals, of_label) for label, of_label in spans.items()}
+        return self._replace(intervals=intervals, unobserved=gaps)
+
+    def limited(self, spans: Mapping[str, Sequence[Span]]) -> "Observation":
+        """Restrict the observed time and the events of some behaviours."""
+        gaps = {
+            label: merged([*self.unobserved.get(label, ()), *without([ALWAYS], of_label)])
+            for label, of_label in spans.items()
+        }
+        events = []
+        for event in self.events:
+            behaviour = event.label if event.label in spans else behaviour_of(event.label)
+            events += within([event], spans.get(behaviour, [ALWAYS]), is_closed=True)
+        return self._replace(events=events, unobserved={**self.unobserved, **gaps})
+
+    def without_behaviours(self, behaviours: Iterable[str]) -> "Observation":
+        return self._replace(unobserved={**self.unobserved, **{b: [ALWAYS] for b in behaviours}})
+
+    def with_events_of(self, subjects: Container[str]) -> "Observation":
+        def kept(events: Iterable[Event]) -> list[Event]:
+            return [event for event in events if event.subject in subjects]
+
+        chapter = self.chapter._replace(
+            split_bouts=kept(self.chapter.split_bouts), extents=kept(self.chapter.extents)
+        )
+        return self._replace(events=kept(self.events), chapter=chapter)
+
+    def retimed(self, seconds: Callable[[float], float]) -> "Observation":
+        """Convert all times to seconds in the video."""
+
+        def converted(spans: Iterable[Span]) -> list[Span]:
+            return [(seconds(start), seconds(end)) for start, end in spans]
+
+        if review := self.review:
+            marks = [
+                Mark(seconds(start), seconds(end), names) for start, end, names in review.marks
+            ]
+            review = review._replace(marks=marks)
+        return self._replace(
+            review=review,
+            events=[e._replace(start=seconds(e.start), end=seconds(e.end)) for e in self.events],
+            intervals=converted(self.intervals),
+            unobserved={label: converted(spans) for label, spans in self.unobserved.items()},
+            counts_frames=False,
+        )
+
+    def clipped(self, spans: Sequence[Span]) -> "Observation":
+        """Restrict the observed time and the events to some intervals."""
+        intervals = shared(self.intervals, spans)
+        return self._replace(intervals=intervals, events=within(self.events, intervals, True))
+
+    def renamed(self, labels: Mapping[str, str], subjects: Mapping[str, str]) -> "Observation":
+        """Replace the names of behaviours and subjects, in the events and the declarations."""
+
+        def mapped(names: Iterable[str], new: Mapping[str, str]) -> frozenset[str]:
+            return frozenset(new.get(name, name) for name in names)
+
+        def named(events: Iterable[Event]) -> list[Event]:
+            return [
+                Event(start, end, labels.get(label, label), subjects.get(subject, subject))
+                for start, end, label, subject in events
+            ]
+
+        chapter = self.chapter._replace(
+            split_bouts=named(self.chapter.split_bouts), extents=named(self.chapter.extents)
+        )
+        scheme = self.scheme._replace(
+            behaviours=mapped(self.scheme.behaviours, labels),
+            added=mapped(self.scheme.added, labels),
+            unused=mapped(self.scheme.unused, labels),
+            subjects=mapped(self.scheme.subjects, subjects),
+        )
+        return self._replace(
+            events=named(self.events),
+            chapter=chapter,
+            variables={subjects.get(name, name): values for name, values in self.variables.items()},
+            presumed_subjects=mapped(self.presumed_subjects, subjects),
+            scheme=scheme,
+            subjects=tuple(dict.fromkeys(subjects.get(name, name) for name in self.subjects)),
+            skipped_subjects=mapped(self.skipped_subjects, subjects),
+            unobserved={labels.get(name, name): gaps for name, gaps in self.unobserved.items()},
+        )
+
+
+class Annotations(NamedTuple):
+    """The content of one file, with the videos named as they are there."""
+
+    observations: Sequence[Observation]
+    remarks: Sequence[str] = ()  # warnings about what was skipped or guessed
+    skipped: Skipped = NONE_SKIPPED  # recordings that `motion find` could not search
+    saved: float = 0.0  # modification time, by which files are ranked
+    project: Path | None = None  # the folder with its videos, if the program has such a layout
+    details: object = None  # as in `Observation`
+    search: SearchRecord | None = None
+    uses_frame_rate: bool = False  # whether its times depend on the option of that name
+    emptied: Sequence[str] = ()  # searched videos whose rows were all deleted
+
+    @property
+    def videos(self) -> set[str]:
+        return {observation.video for observation in self.observations}
+
+
+Readings = Mapping[Path, Annotations]
+
+
+class StudyRecording(NamedTuple):
+    """A recording with the observations of all files that count, without repeated coding."""
+
+    name: str  # its path or, if it was not found, its name in the files
+    path: Path | None  # of its video, or else of its track file
+    observations: list[Observation]  # all in seconds, or all in frames
+    superseded: Sequence[str] = ()  # descriptions of the repeated coding that does not count
+    unused_files: Sequence[Path] = ()  # those of which nothing counts
+
+    @property
+    def files(self) -> list[Path]:
+        return sorted({observation.file for observation in self.observations})
+
+
+def behaviour_of(label: str) -> str:
+    return label.partition(MODIFIER_SEPARATOR)[0]
+
+
+def list_searches(observations: Iterable[Observation]) -> list[SearchRecord]:
+    by_file = {part.file: part.search for part in observations if part.search}
+    return [*by_file.values()]
+
+
+def observed_time(
+    observations: Iterable[Observation], subject: str | None, label: str | None
+) -> list[Span]:
+    """Return the intervals in which `subject` was observed for `label`; None matches any."""
+    return merged(
+        span
+        for observation in observations
+        if subject is None or observation.watches_subject(subject)
+        for span in (observation.intervals if label is None else observation.observed(label))
+    )
+
+
+def spellings(observations: Sequence[Observation]) -> tuple[dict[str, str], dict[str, str]]:
+    """Map behaviours and subjects to one spelling each.
+
+    Variants that a single file declares, such as the codes A and a, stay distinct.
+    """
+    events = [event for observation in observations for event in observation.events]
+    schemes = {observation.scheme for observation in observations}
+    listed_subjects = {frozenset(observation.subjects) for observation in observations}
+    labels = {event.label for event in events}
+    behaviours = _spellings(
+        [behaviour_of(event.label) for event in events], {scheme.behaviours for scheme in schemes}
+    )
+    for label in labels - behaviours.keys():
+        behaviour = behaviour_of(label)
+        behaviours[label] = behaviours[behaviour] + label.removeprefix(behaviour)
+    behaviours |= {label: NOTHING for label in labels if label.casefold() == NOTHING}
+    return behaviours, _spellings(
+        [event.subject for event in events],
+        {scheme.subjects for scheme in schemes} | listed_subjects,
+    )
+
+
+def _spellings(used: Sequence[str], declarations: set[frozenset[str]]) -> dict[str, str]:
+    ambiguous = {
+        key
+        for names in declarations
+        for key, count in Counter(map(class_key, names)).items()
+        if count > 1
+    }
+    usual = {class_key(name): spelling for name, spelling in one_spelling(used).items()}
+    return {
+        name: name if class_key(name) in ambiguous else usual.setdefault(class_key(name), name)
+        for name in sorted({*used}.union(*declarations))
+    }
+
+
+def companions(groups: Iterable[set[str]]) -> dict[str, set[str]]:
+    """Map each subject to the union of the subject sets in `groups` that contain it."""
+    together: defaultdict[str, set[str]] = defaultdict(set)
+    for group in groups:
+        for subject in group:
+            together[subject] |= group
+    return together

@@ -1,0 +1,249 @@
+"""The sidecar FILE.observed.json: metadata of `motion find` that CSV and FERAL can't hold.
+
+A table can't list a recording, subject or class without events, and FERAL labels have neither
+subjects nor point events. With the sidecar, both give the same time budget as `motion find`.
+It also lists the recordings that could not be searched. Edited events take precedence over it.
+"""
+
+import json
+import math
+import re
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from pipelines.io.atomic import sibling
+from pipelines.io.errors import DatasetError, listed
+from pipelines.io.file_identity import file_digest, sampled_digest
+from pipelines.labs.annotations.edited_names import Names, current_classes, current_subjects
+from pipelines.labs.annotations.intervals import Span, without
+from pipelines.labs.annotations.observation import Annotations, CodingScheme, Observation
+from pipelines.labs.annotations.search_record import SearchRecord
+from pipelines.labs.annotations.sheets import EventFile
+from pipelines.labs.annotations.skipped import Skipped, animal_in
+from pipelines.labs.annotations.timed_events import NOTHING, Event
+from pipelines.video.video_names import matching_names
+
+SIGNATURE = b'{"states": '  # the start of each sidecar
+# `motion find` writes its confidence in a CSV column, or in comments for BORIS and ELAN.
+_BY_MODEL = re.compile(r'\Avideo\W+start\W+end\W+label\W+probability|[">]\d+ % sure["<]')
+# A likely miss: start, end, label, score and subject.
+Miss = tuple[float, float, str, float, str]
+
+
+class SidecarRecording(msgspec.Struct, omit_defaults=True):
+    subjects: tuple[str, ...]
+    seconds: float
+    events: Sequence[Event] = ()
+    with_events: list[str] | None = None  # subjects; legacy (0.5): not stored
+    gaps: Sequence[Span] = ()  # time without frames
+    misses: Sequence[Miss] = ()
+    digest: str = ""  # of its file; legacy (0.9): not stored
+    # Only in a review: the detections that it was given, and a checksum of their search.
+    proposed: list[Event] | None = None
+    search_digest: str = ""
+    is_blind: bool = False  # whether the editor made all its corrections with --blind
+    earlier_models: tuple[str, ...] = ()  # checksums of those whose detections were corrected
+
+
+class Sidecar(msgspec.Struct, omit_defaults=True):
+    states: list[str]
+    points: list[str]
+    recordings: dict[str, SidecarRecording]
+    # Checksum of a FERAL export. The events stored here replace that file's only while it matches.
+    sha256: str = ""
+    skipped: dict[str, str] = {}  # recording -> why it could not be searched
+    # The columns video and label -> their values before any edit. Legacy (0.5): only in DataFrames.
+    with_events: dict[str, list[str]] = {}
+    search: SearchRecord | None = None  # legacy (0.8): not stored
+    # Only in a review. The paths are relative to its folder.
+    source: str = ""  # its search, unless it is named after that
+    is_named: bool = False  # whether it began with --table, as a second person's does
+    earlier: dict[str, str] = {}  # the reviews that it continues, with their checksums
+
+    @property
+    def proposed_classes(self) -> set[str]:
+        """The classes of a review's detections, also those of earlier rounds."""
+        return {event.label for part in self.recordings.values() for event in part.proposed or ()}
+
+    def encode(self) -> bytes:
+        return f"{json.dumps(msgspec.to_builtins(self))}\n".encode()
+
+
+def is_model_labelled(file: EventFile) -> bool:
+    """Return whether `motion find` wrote the file; it may have been corrected since."""
+    return bool(_BY_MODEL.search(file.beginning))
+
+
+def observed_path(path: Path) -> Path:
+    return sibling(path, f"{path.name}.observed.json")
+
+
+def digest_recording(path: Path) -> str:
+    """Hash a recording's file; "" for an unreadable one, or a folder of frames."""
+    try:
+        return sampled_digest(path)
+    except OSError:
+        return ""
+
+
+def describe_observed(
+    observations: Sequence[Observation],
+    skipped: Skipped,
+    feral_digest: str = "",
+    misses: Mapping[str, Sequence[Miss]] | None = None,
+) -> bytes:
+    """Return the content of a sidecar; the observations share a coding scheme."""
+    scheme = observations[0].scheme
+    content = Sidecar(
+        sorted(scheme.behaviours - scheme.points),
+        sorted(scheme.points),
+        {
+            one.video: SidecarRecording(
+                one.subjects,
+                one.seconds,
+                one.events if feral_digest else (),
+                sorted(one.coded_subjects),
+                tuple(without([(0.0, one.seconds)], one.intervals)),
+                (misses or {}).get(one.video, ()),
+                digest_recording(Path(one.video)),
+            )
+            for one in observations
+        },
+        feral_digest,
+        dict(skipped),
+        {
+            "video": [one.video for one in observations if one.events],
+            "label": sorted({event.label for one in observations for event in one.events}),
+        },
+        observations[0].search,
+    )
+    return content.encode()
+
+
+def read_sidecar(path: Path) -> Sidecar | None:
+    try:
+        return msgspec.convert(json.loads(observed_path(path).read_bytes()), Sidecar)
+    except FileNotFoundError:
+        return None
+    except ValueError as error:
+        raise DatasetError(
+            f"{observed_path(path)} is damaged ({error}); restore it, or search again"
+        ) from error
+
+
+def read_digests(path: Path) -> dict[str, str]:
+    """Return the checksums that a table's sidecar has of its recordings, by their names."""
+    with suppress(DatasetError):  # The table's reader reports a damaged sidecar.
+        if sidecar := read_sidecar(path):
+            return {name: part.digest for name, part in sidecar.recordings.items() if part.digest}
+    return {}
+
+
+def with_observed(path: Path, annotations: Annotations, is_detected: bool = True) -> Annotations:
+    """Complete a file's records from its sidecar, if that exists; see `completed`."""
+    if not (sidecar := observed_path(path)).is_file():
+        return annotations
+    try:
+        metadata = json.loads(sidecar.read_bytes())
+    except ValueError as error:
+        return _ignoring(str(sidecar), annotations, error)
+    return completed(path, annotations, metadata, str(sidecar), is_detected)
+
+
+def completed(
+    path: Path, annotations: Annotations, metadata: object, origin: str, is_detected: bool = True
+) -> Annotations:
+    """Add what was observed without events, unless the metadata describe another search.
+
+    `origin` names the metadata in warnings. `is_detected` is False for a table that no longer looks
+    like the output of `motion find`.
+    """
+    try:
+        content = msgspec.convert(metadata, Sidecar)
+    except ValueError as error:
+        return _ignoring(origin, annotations, error)
+    if not is_detected and not content.with_events:  # Legacy (0.5): edits can't be recognised.
+        return _ignoring(origin, annotations, f"{path.name} has no column probability")
+    observations = annotations.observations
+    active = {animal_in(one.video, event.subject) for one in observations for event in one.events}
+    skipped = {name: why for name, why in content.skipped.items() if name not in active}
+    annotations = annotations._replace(skipped=skipped)
+    if content.sha256:
+        if content.sha256 != file_digest(path):
+            return _ignoring(origin, annotations, f"{path.name} was edited")
+        stored = content.recordings.items()
+        observations = [Observation(video, one.events, is_complete=True) for video, one in stored]
+        annotations = annotations._replace(observations=observations)
+    elif unknown := _follow_videos(content, annotations.videos):
+        return _ignoring(origin, annotations, f"the search did not include {listed(unknown, 3)}")
+    return _reconciled(path, annotations, content)
+
+
+def _ignoring(origin: str, annotations: Annotations, reason: object) -> Annotations:
+    remark = f"Ignoring {origin}, so zero-count rows may be missing: {reason}"
+    return annotations._replace(remarks=[*annotations.remarks, remark])
+
+
+def _follow_videos(content: Sidecar, videos: set[str]) -> list[str]:
+    """Adopt the table's spelling of the recordings, in place; return names that don't fit.
+
+    Further recordings fit if all those that had events are still there.
+    """
+    unknown = sorted(videos - content.recordings.keys() - content.skipped.keys())
+    if not unknown or not content.with_events.get("video"):
+        return unknown
+    pairs = matching_names(content.recordings.keys() - videos, unknown)
+    # Recordings in different folders may have the same name.
+    names = {old: new for old, new in pairs if not _are_two_files(Path(old), Path(new))}
+    content.recordings = {names.get(old, old): one for old, one in content.recordings.items()}
+    content.with_events["video"] = [names.get(old, old) for old in content.with_events["video"]]
+    added = [video for video in unknown if video not in content.recordings]
+    return [] if videos.issuperset(content.with_events["video"]) else added
+
+
+def _are_two_files(one: Path, other: Path) -> bool:
+    return one.is_file() and other.is_file() and one.stat().st_size != other.stat().st_size
+
+
+def _reconciled(path: Path, annotations: Annotations, content: Sidecar) -> Annotations:
+    by_video = {video: Observation(video) for video in content.recordings}
+    by_video |= {one.video: one for one in annotations.observations}
+    events, used, stated = [], defaultdict(set), defaultdict(set)
+    for video, observation in by_video.items():
+        for event in observation.events:
+            if event.label.casefold() != NOTHING:
+                events.append(event)
+                used[video].add(event.subject)
+            elif event.subject and event.end == math.inf:
+                stated[video].add(event.subject)
+    labels, searched = {event.label for event in events}, [*content.states, *content.points]
+    class_names = Names(searched, content.with_events.get("label"), labels)
+    classes, on_classes = current_classes(class_names)
+    subjects, on_subjects = current_subjects(
+        {
+            video: Names(one.subjects, one.with_events, used[video])
+            for video, one in content.recordings.items()
+            if video not in stated
+        }
+    )
+    subjects |= {video: sorted(names) for video, names in stated.items()}
+    scheme = CodingScheme.closed(classes, events)
+    if not class_names.gone:  # Otherwise the new names replace those.
+        scheme = scheme._replace(added=frozenset(class_names.new))
+    for video, recording in content.recordings.items():
+        by_video[video] = by_video[video]._replace(
+            intervals=without(by_video[video].intervals, recording.gaps),
+            scheme=scheme,
+            subjects=tuple(subjects[video]),
+            seconds=recording.seconds,
+        )
+    emptied = sorted({*content.with_events.get("video", ())} - annotations.videos)
+    remarks = [f"{path}: {text}" for text in (*on_classes, *on_subjects)]
+    remarks = [*annotations.remarks, *remarks]
+    return Annotations(
+        [*by_video.values()], remarks, annotations.skipped, search=content.search, emptied=emptied
+    )

@@ -1,0 +1,98 @@
+"""Recognise unsupported annotation formats and tell the user how to convert them."""
+
+import re
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS
+from pipelines.io.errors import DatasetError
+from pipelines.labs.annotations.answers import ANSWERS, has_answers
+from pipelines.labs.annotations.assumptions import Assumption
+from pipelines.labs.annotations.event_table import has_only_untimed_marks
+from pipelines.labs.annotations.sheets import EventFile
+from pipelines.video.video_files import VIDEOS
+
+
+class Unread(NamedTuple):
+    kind: str  # the program or format
+    remedy: str
+
+    def report(self, file: Path) -> Assumption:
+        return Assumption("unread file", f"not read; {self.remedy}", f"{file} ({self.kind})")
+
+
+_AS_TABLE = "save the events as a table with columns video, start, end and label"
+_NO_EVENTS = Unread("no event times", "name the columns video, start, end and label")
+_UNTIMED_MARKS = Unread(
+    "only marks without times",
+    "such rows count only in the table that has your annotated events. In BORIS or ELAN, add the "
+    "recordings without events there. Otherwise keep only their rows here, each from 0 to the "
+    "video's end. For training, set `fully_marked: true` if every event is annotated",
+)
+_WORKBOOK = Unread("a workbook", "save it in the spreadsheet as 'CSV UTF-8'")
+UNNAMED = Unread("unknown recording", "name the file after its recording, or add a column video")
+PREDICTED = Unread("predictions", "once they are corrected, end the name with _labels instead")
+_ELAN_TEXT = Unread("probably an export of ELAN", f"use its .eaf file, or {_AS_TABLE}")
+_BY_ENDING = {
+    **dict.fromkeys(WORKBOOK_ENDINGS, _WORKBOOK),
+    **dict.fromkeys([".ass", ".sbv", ".srt", ".ssa", ".vtt"], Unread("subtitles", _AS_TABLE)),
+    ".annot": Unread("BENTO", _AS_TABLE),
+    ".anvil": Unread("ANVIL", _AS_TABLE),
+    ".aup3": Unread("Audacity", "export the labels"),
+    ".cha": Unread("CLAN", _AS_TABLE),
+    ".llc": Unread("LosslessCut", "export the segments as CSV"),
+    ".odx": Unread("The Observer", "export the event logs as text or Excel"),
+    ".opf": Unread("Datavyu", _AS_TABLE),
+    ".textgrid": Unread("Praat", _AS_TABLE),
+}
+# Patterns near the start of files whose extension is ambiguous.
+_BY_CONTENT = {
+    ".json": {
+        r'"_via_|"vid_list"|"via"\s*:': Unread("VIA", _AS_TABLE),
+        r'"(completed_by|annotation_id)"': Unread("Label Studio without TimelineLabels", _AS_TABLE),
+    },
+    ".xml": {r"<annotations>\s*<version>|<track\b": Unread("CVAT", _AS_TABLE)},
+}
+# Matches a video file name, a sign that a table may contain annotations. Extensions such as .264
+# would match numbers.
+_EXTENSIONS = sorted(extension for extension in VIDEOS.extensions if not extension[1:].isdigit())
+_VIDEO_NAME = rf"(?i)\w({'|'.join(map(re.escape, _EXTENSIONS))})\b"
+# ELAN's tab-delimited export has titles such as "Begin Time - msec", or rows of a tier, perhaps a
+# participant, two to twelve times and a text. Its lines of media files start with #.
+_ELAN_EXPORT = re.compile(
+    r'(?:"?#.*\n|\s*\n)*'
+    r"(?:.*Begin Time - |[^\t\n]*[^\W\d][^\t\n]*\t(?:[^\t\n]*\t){0,2}(?:\d[\d:.,]*\t){2,12}"
+    r"(?![\d.,:-]+\s))"
+)
+_BUDGET = re.compile(r"video\W+subject\W+label\W+bin\W")
+
+
+def refuse_other_programs(path: Path) -> None:
+    """Raise a DatasetError that says how to convert a file of a program that we don't read."""
+    reason = why_not_read(path)
+    if reason and reason in (*_BY_ENDING.values(), _ELAN_TEXT):  # Readers explain the others.
+        raise DatasetError(f"{path} can't be read ({reason.kind}); {reason.remedy}")
+
+
+def why_not_read(path: Path) -> Unread | None:
+    """Return why a file's events can't be read, or None if it is unlikely to have any.
+
+    >>> why_not_read(Path("day1.TextGrid")).kind
+    'Praat'
+    """
+    file, ending = EventFile(path), path.suffix.lower()
+    if ending in _BY_ENDING:
+        return _BY_ENDING[ending]
+    if has_answers(file):
+        return Unread("answers to `motion ask`", f"only {ANSWERS} is read, and only for training")
+    if ending in TABLE_ENDINGS and has_only_untimed_marks(file):
+        return _UNTIMED_MARKS
+    patterns = {_VIDEO_NAME: _NO_EVENTS} if ending in TABLE_ENDINGS else _BY_CONTENT.get(ending, {})
+    text = file.beginning if patterns else ""
+    if _BUDGET.match(text):
+        return None
+    if _ELAN_EXPORT.match(text):
+        return _ELAN_TEXT
+    if ending in TABLE_ENDINGS and path.stem.casefold().endswith("_labels"):
+        return Unread("an unknown layout", "use the header frame,groom,rear or start,end,label")
+    return next((why for pattern, why in patterns.items() if re.search(pattern, text)), None)

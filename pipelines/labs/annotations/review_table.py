@@ -1,0 +1,309 @@
+"""Marks and statuses in an event table. A review is a copy of a search with a status in each row.
+
+| label | status | meaning |
+|---|---|---|
+| a class | empty | a detection, which is pending unless it is in a mark |
+| a class | accepted, corrected or added | an event that a person has decided on |
+| nothing | reviewed | a mark: all events of all subjects in it are right, and none is missing |
+| nothing | dismissed | a likely miss that was rejected |
+
+In annotations, a mark needs no status. Any mark counts for exactly the classes in its column
+`reviewed_classes`, or for all if that is empty. A mark of no length lists the classes that a
+recording was annotated for, without declaring any time complete.
+
+The copy for training has no confidences and no sidecar, and only its marks are observed. The status
+`observed` restricts annotations likewise.
+"""
+
+import json
+import math
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from pathlib import Path
+
+import msgspec
+
+from pipelines.io.atomic import sibling
+from pipelines.io.csv_rows import CsvRow, Table
+from pipelines.io.errors import DatasetError, listed
+from pipelines.io.system import absolute
+from pipelines.labs.annotations.annotation_table import class_key
+from pipelines.labs.annotations.edited_names import without_names
+from pipelines.labs.annotations.intervals import ALWAYS, Span, merged, within, without
+from pipelines.labs.annotations.observation import (
+    Annotations,
+    CodingScheme,
+    Mark,
+    Observation,
+    Review,
+)
+from pipelines.labs.annotations.observed_file import (
+    Sidecar,
+    observed_path,
+    read_digests,
+    read_sidecar,
+)
+from pipelines.labs.annotations.timed_events import NOTHING, Event
+
+_ENDING = "_reviewed.csv"
+STATUS = "review_status"
+CLASSES = "reviewed_classes"
+REVIEWED, OBSERVED, DISMISSED = "reviewed", "observed", "dismissed"
+_MARK_REMEDY = (
+    f"To count them, mark their time for that class. If you renamed it, do so in {CLASSES} too"
+)
+
+
+def review_path(events: Path) -> Path:
+    return sibling(events, f"{events.stem}{_ENDING}")
+
+
+def is_review_table(path: Path, table: Table) -> bool:
+    return STATUS in table.columns and (
+        "probability" in table.columns or observed_path(path).exists()
+    )
+
+
+def search_path(review: Path, sidecar: Sidecar) -> Path:
+    return review.parent / (sidecar.source or review.name.replace(_ENDING, ".csv"))
+
+
+def encode_classes(classes: Iterable[str]) -> str:
+    return json.dumps(sorted(classes), ensure_ascii=False, separators=(",", ":"))
+
+
+def decode_classes(text: str, location: str = CLASSES) -> frozenset[str] | None:
+    """Return the classes of a mark, or None for all."""
+    try:
+        return msgspec.json.decode(text, type=frozenset[str]) if text else None
+    except msgspec.DecodeError:
+        raise DatasetError(
+            f'{location}: expected classes such as ["groom","rear"] in {CLASSES}, found {text}. '
+            "For all classes, leave the cell empty"
+        ) from None
+
+
+def _status(row: CsvRow) -> str:
+    return row.values.get(STATUS, "").casefold()
+
+
+def _read_mark(path: Path, event: Event, row: CsvRow) -> Mark:
+    return Mark(*event[:2], decode_classes(row.values.get(CLASSES, ""), f"{path} line {row.line}"))
+
+
+def _lists_subject(background: Event) -> bool:
+    return bool(background.subject) and background.end == math.inf
+
+
+def read_review(path: Path, observation: Observation, rows: Sequence[CsvRow]) -> Observation:
+    """Interpret the status of each event in a review."""
+    events, checked, marks = [], [], []
+    for event, row in zip(observation.events, rows, strict=True):
+        if event.label.casefold() != NOTHING:
+            events.append(event)
+            if _status(row):
+                checked.append(event)
+        elif _status(row) == REVIEWED:
+            marks.append(_read_mark(path, event, row))
+        elif _lists_subject(event):
+            events.append(event)
+    return observation._replace(events=events, subjects=(), review=Review(marks, checked))
+
+
+def limit_added_classes(path: Path, table: Table, reading: Annotations) -> Annotations:
+    """Restrict the classes that the model doesn't know to the marks that list them."""
+    added, former = _find_edited_classes(path, table, reading.observations)
+    # Legacy (0.9): its reviews count all events, and its searches have no checksums.
+    is_legacy = observed_path(path).exists() and not read_digests(path)
+    observations, remarks = [], [*reading.remarks]
+    doubtful: dict[str, list[str]] = {label: [] for label in sorted(added)}
+    for observation in reading.observations:
+        review = observation.review or Review()  # The sidecar adds the recordings without rows.
+        video, events = observation.video, _without_background(observation.events)
+        without_list = [mark for mark in review.marks if mark.classes is None]
+        spans = dict[str, list[Span]]()
+        for label, videos in doubtful.items():
+            of_label = [event for event in events if class_key(event.label) == class_key(label)]
+            time = review.time(label)
+            if is_legacy and time == review.intervals and _list_outside(of_label, time):
+                time = [ALWAYS]
+                remarks.append(
+                    f"{path}: {label} counts in all of {video}. The model doesn't know this "
+                    "class, so mark the time in which you looked for it"
+                )
+            remarks += _report_outside(path, video, of_label, time)
+            spans |= dict.fromkeys([label, *(event.label for event in of_label)], time)
+            if any(not within(of_label, [mark[:2]]) for mark in without_list):
+                videos.append(video)
+        scheme = observation.scheme._replace(added=added)
+        if scheme.is_closed:
+            absent = without_names(added, scheme.behaviours)
+            scheme = scheme._replace(behaviours=scheme.behaviours.union(absent) - former)
+        observation = observation._replace(events=events, review=review, scheme=scheme)
+        observations.append(observation.limited(spans))
+    remarks += [
+        f"{path}: {label} was added in the review, and counts as absent in marked time of "
+        f"{listed(videos, 3)}. If you marked that before you looked for {label}, watch it again"
+        for label, videos in doubtful.items()
+        if videos
+    ]
+    return reading._replace(observations=observations, remarks=remarks)
+
+
+def _find_edited_classes(
+    path: Path, table: Table, observations: Sequence[Observation]
+) -> tuple[frozenset[str], set[str]]:
+    """Return the classes that a reviewer added, and the former names of the model's."""
+    scored = [row for row in table.rows if row.values.get("probability")]
+    labels = {event.label for part in observations for event in _without_background(part.events)}
+    scheme = next((part.scheme for part in observations if part.scheme.is_closed), None)
+    if not scheme:  # Without a sidecar, only the confidences tell.
+        return frozenset(labels - {row.values["label"] for row in scored or table.rows}), set()
+    marked = {label for part in observations if part.review for label in part.review.classes}
+    added = scheme.added.union(without_names(marked, scheme.behaviours))
+    # The editor gives a detection another class only with the status `corrected`.
+    renamed = added & {row.values["label"] for row in scored if _status(row) in ("", "accepted")}
+    if renamed and (unused := without_names(scheme.behaviours, labels)):
+        sidecar = read_sidecar(path)
+        proposed = sidecar.proposed_classes if sidecar else set()
+        if renamed := renamed - proposed:  # The others are of an earlier round's model.
+            return added - renamed, proposed.intersection(without_names(unused, marked))
+    return added, set()
+
+
+def _without_background(events: Iterable[Event]) -> list[Event]:
+    return [event for event in events if event.label.casefold() != NOTHING]
+
+
+def list_named_classes(path: Path, table: Table) -> set[str]:
+    """Return the classes of a table's events and marks."""
+    classes = set[str]()
+    for line, values in table.rows:
+        if values["label"].casefold() == NOTHING:
+            classes.update(decode_classes(values.get(CLASSES, ""), f"{path} line {line}") or ())
+        else:
+            classes.add(values["label"])
+    return classes
+
+
+def report_renamed_classes(path: Path, table: Table) -> Iterator[str]:
+    """Name the classes that only events have, if others are only in marks."""
+    marks = [row for row in table.rows if row.values["label"].casefold() == NOTHING]
+    marked = list_named_classes(path, table._replace(rows=marks))
+    labels = without_names({row.values["label"] for row in table.rows}, [NOTHING])
+    unlisted, unused = without_names(labels, marked), without_names(marked, labels)
+    if unlisted and unused:
+        yield (
+            f"{path}: no mark lists {listed(sorted(unlisted))}, and {listed(sorted(unused))} has "
+            f"no events. If you renamed a class, do so in {CLASSES} too"
+        )
+
+
+def limit_to_marks(
+    path: Path, observation: Observation, rows: Sequence[CsvRow], classes: Collection[str]
+) -> Annotations:
+    """Restrict annotations, or a review's copy, by their marks. `classes` are the whole table's."""
+    background = [
+        (event, row)
+        for event, row in zip(observation.events, rows, strict=True)
+        if event.label.casefold() == NOTHING and _status(row) != DISMISSED
+        # A row without times may only list its subject, and one without length its variables.
+        if _status(row) or not (event.start == event.end or _lists_subject(event))
+    ]
+    statuses = {_status(row) for _, row in background}
+    marks = [(event.subject, _read_mark(path, event, row)) for event, row in background]
+    all_marks = [mark for _, mark in marks]
+    if statuses.isdisjoint([REVIEWED, OBSERVED]):
+        events = []
+        for event, row in zip(observation.events, rows, strict=True):
+            has_list = event.label.casefold() == NOTHING and bool(row.values.get(CLASSES))
+            is_empty_mark = has_list and event.start == event.end
+            if is_empty_mark or (has_list and _lists_subject(event)):
+                all_marks.append(_read_mark(path, event, row))
+            if not is_empty_mark:  # It is no background for training.
+                events.append(event)
+        if not events:  # Its events were deleted, and a list of classes alone observes nothing.
+            return Annotations([])
+        observation = observation._replace(events=events)
+        return _limit_classes(path, observation, Review(all_marks), classes)
+    by_subject = {
+        subject: [mark for name, mark in marks if class_key(name) in ("", class_key(subject))]
+        for subject in sorted({*observation.subjects, *observation.coded_subjects})
+    }
+    times = {(*Review(of_subject).intervals,) for of_subject in by_subject.values() if of_subject}
+    if REVIEWED in statuses or len(times) < 2:
+        return _limit(path, observation, all_marks, classes, is_reviewed=REVIEWED in statuses)
+    observations, remarks = list[Observation](), list[str]()
+    for subject, of_subject in by_subject.items():
+        focal = observation.with_events_of({subject})._replace(subjects=(subject,))
+        reading = _limit(path, focal, of_subject or all_marks, classes, is_reviewed=False)
+        observations += reading.observations
+        remarks += reading.remarks
+    return Annotations(observations, remarks)
+
+
+def _limit(
+    path: Path,
+    observation: Observation,
+    marks: Sequence[Mark],
+    classes: Collection[str],
+    is_reviewed: bool,
+) -> Annotations:
+    review, events = Review(marks), _without_background(observation.events)
+    remedy = f"To count them, mark their time with the label {NOTHING}"
+    remarks = [*_report_outside(path, observation.video, events, review.intervals, remedy)]
+    reading = _limit_classes(
+        path, observation._replace(intervals=review.intervals), review, classes
+    )
+    (observation,) = reading.observations
+    if is_reviewed:  # The copy doesn't say which classes were the model's.
+        scheme = observation.scheme._replace(added=review.classes)
+        observation = observation._replace(review=review, scheme=scheme)
+    # Training accepts a recording outside its folder only by an absolute path.
+    video = Path(absolute(path.parent.resolve() / observation.video))
+    if observation.video.startswith("../") and video.exists():
+        observation = observation._replace(video=video.as_posix())
+    return Annotations([observation], [*remarks, *reading.remarks])
+
+
+def _limit_classes(
+    path: Path, observation: Observation, review: Review, classes: Collection[str]
+) -> Annotations:
+    """Make each class unobserved in the marks that omit it.
+
+    Such a class was added late, so it is observed in unmarked time only if it has an event there.
+    """
+    if all(mark.classes is None for mark in review.marks):
+        return Annotations([observation])
+    empty_marks = [mark for mark in review.marks if mark.start == mark.end]
+    marked = Review([mark for mark in review.marks if mark.start < mark.end])
+    unmarked = without(observation.intervals, marked.intervals)
+    in_unmarked = {class_key(event.label) for event in within(observation.events, unmarked)}
+    spans, remarks = {}, list[str]()
+    for label in sorted(classes):
+        time = marked.time(label)
+        if time != marked.intervals or not all(mark.covers(label) for mark in empty_marks):
+            spans[label] = merged(time + unmarked) if class_key(label) in in_unmarked else time
+            events = [event for event in observation.events if event.label == label]
+            remarks += _report_outside(path, observation.video, events, spans[label])
+    observation = observation.limited(spans)
+    scheme = CodingScheme.closed(review.classes, observation.events)
+    scheme = scheme._replace(is_closed=all(mark.classes is not None for mark in review.marks))
+    return Annotations([observation._replace(scheme=scheme)], remarks)
+
+
+def _list_outside(events: Iterable[Event], spans: Sequence[Span]) -> list[Event]:
+    return [event for event in events if within([event], spans, True) != [event]]
+
+
+def _report_outside(
+    path: Path,
+    video: str,
+    events: Iterable[Event],
+    spans: Sequence[Span],
+    remedy: str = _MARK_REMEDY,
+) -> Iterator[str]:
+    if outside := _list_outside(events, spans):
+        yield (
+            f"{path}: {len(outside)} events of {video} are left out or cut, since they are outside "
+            f"the observed time, such as {outside[0].label} at {outside[0].start:g}. {remedy}"
+        )

@@ -1,0 +1,160 @@
+"""Name the classes of Solomon Coder's sheets, which have a column of entries for each category."""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain, combinations
+from pathlib import Path
+
+from pipelines.io.errors import DatasetError, listed
+from pipelines.labs.annotations.annotation_table import class_key
+from pipelines.labs.annotations.assumptions import Assumption
+from pipelines.labs.annotations.columns import title, words_of
+from pipelines.labs.annotations.frame_layout import names_classes
+from pipelines.labs.annotations.observation import Observation, companions
+from pipelines.labs.annotations.study_steps import Observations, StudySteps
+
+# Words that say whose behaviour a column has, besides the subjects in `columns`.
+_ACTOR = re.compile(
+    "owner|human|handler|experimenter|stranger|partner|focal|mother|father|parent|dam|pup(py)?|cat|"
+    "(fe)?male|resident|intruder|left|right"
+)
+_REMEDY = "To tell them apart, end the titles with a colon, as in 'Rex:'"
+
+
+class Categories(dict[str, dict[str, str]]):
+    """The details of an observation: column or tier -> entry -> class."""
+
+
+def class_names(path: Path, entries: Mapping[str, Sequence[str]]) -> Categories:
+    """Name each column's entries. The header alone decides whether `sit` is called `Dog sit`."""
+    has_actors = len({*map(_actor, entries)} - {""}) > 1
+    categories, first_columns = Categories(), dict[str, str]()
+    for column, of_column in entries.items():
+        prefix = ""
+        if column.endswith(":") or (has_actors and _actor(column)):
+            prefix = f"{column.rstrip(':')} "
+        categories[column] = {entry: prefix + entry for entry in of_column}
+        for name in categories[column].values():
+            first = first_columns.setdefault(class_key(name), column)
+            if category_key(first) != category_key(column):
+                raise DatasetError(f"{path}: found {name} below {first} and {column}. {_REMEDY}")
+    return categories
+
+
+def _actor(column: str) -> str:
+    """Return whose column it is, such as "dog 2" for "Dog 2 posture"; "" if that is not stated."""
+    words = words_of(column)
+    actors = [word for word in words if _ACTOR.fullmatch(word) or title(word).role == "subject"]
+    numbers = [word for word in words if word.isdigit() or len(word) == 1]
+    return " ".join(actors + numbers) if actors else ""
+
+
+def category_key(column: str) -> str:
+    """Return one name for titles that are no categories, such as `label` and `Behaviour 2`."""
+    return "behaviour" if names_classes(column) and not _actor(column) else class_key(column)
+
+
+def _get_categories(observation: Observation) -> Categories:
+    return observation.details if isinstance(observation.details, Categories) else Categories()
+
+
+class CategorySteps(StudySteps):
+    def name_alike(
+        self,
+        observations: Observations,
+        compared: Sequence[Observations],
+        assumptions: list[Assumption],
+    ) -> Observations:
+        """Name classes alike in sheets with different columns.
+
+        A sheet with only Dog gets `Dog sit` if another has that, and is not labelled for
+        `Owner call`. ELAN's tiers are such columns too, but are related only if some file has both.
+        """
+        study = _StudyCategories([*filter(_get_categories, chain(observations, *compared))])
+        assumptions += study.report_pooled_classes()
+        aligned = [
+            study.align(observation, assumptions) if _get_categories(observation) else observation
+            for observation in observations
+        ]
+        assumptions += _report_other_templates(aligned)
+        return aligned
+
+
+class _StudyCategories:
+    """The categories of all sheets and ELAN files, by their `category_key`."""
+
+    def __init__(self, observations: Observations) -> None:
+        self._of_sheets = set[str]()
+        self._prefixes = dict[str, str]()
+        templates = []
+        for observation in observations:
+            categories = _get_categories(observation)
+            templates.append({*map(category_key, categories)})
+            if observation.origin:
+                self._of_sheets |= templates[-1]
+            for column, classes in categories.items():
+                if any(entry != label for entry, label in classes.items()):
+                    self._prefixes[category_key(column)] = f"{column.rstrip(':')} "
+        self._related = companions([self._of_sheets, *templates])
+        self._by_class = defaultdict[str, set[str]](set)
+        for observation in observations:
+            for column, entries in _get_categories(observation).items():
+                for entry in entries:
+                    label = self._name_class(observation, column, entry)
+                    self._by_class[label].add(category_key(column))
+
+    def _name_class(self, observation: Observation, column: str, entry: str) -> str:
+        prefix = self._prefixes.get(category_key(column), "")
+        # ELAN's entries may have their tier already.
+        return prefix + (entry if observation.origin else entry.removeprefix(prefix))
+
+    def report_pooled_classes(self) -> Iterator[Assumption]:
+        for label, keys in self._by_class.items():
+            if len(keys & self._of_sheets) > 1:
+                titles = listed(sorted(keys))
+                text = f"{label} occurs under the titles {titles}, and is one class. {_REMEDY}"
+                yield Assumption("class", text)
+
+    def align(self, observation: Observation, assumptions: list[Assumption]) -> Observation:
+        """Rename the classes, and mark those of missing categories as not labelled."""
+        categories = _get_categories(observation)
+        new_labels = {
+            label: self._name_class(observation, column, entry)
+            for column, classes in categories.items()
+            for entry, label in classes.items()
+        }
+        if changed := [new for old, new in new_labels.items() if new != old]:
+            text = f"named as in the other sheets: {listed(changed, 3)}"
+            assumptions.append(Assumption("class", text, str(observation.file)))
+        renamed = observation.renamed(new_labels, {})
+        coded = {*map(class_key, renamed.behaviours)}
+        present = {*map(category_key, categories)}
+        missing = {related for key in present for related in self._related[key]} - present
+        return renamed.without_behaviours(
+            label
+            for label, keys in self._by_class.items()
+            if keys & missing and not keys & present and class_key(label) not in coded
+        )
+
+
+def _report_other_templates(observations: Observations) -> Iterator[Assumption]:
+    """Report zeros for the classes of ELAN files that share no tier and no class with a file."""
+    tiers, classes = defaultdict[Path, set[str]](set), defaultdict[Path, set[str]](set)
+    for observation in observations:
+        categories = _get_categories(observation)
+        if categories and not observation.origin and not observation.scheme.is_closed:
+            tiers[observation.file].update(map(category_key, categories))
+            classes[observation.file] |= observation.coded_behaviours
+    templates: dict[frozenset[str], tuple[Path, set[str]]] = {}
+    for file in sorted(tiers):
+        templates.setdefault(frozenset(tiers[file]), (file, set()))[1].update(classes[file])
+    for first, second in combinations(templates, 2):
+        (file, labels), (other, other_labels) = templates[first], templates[second]
+        if first.isdisjoint(second) and labels and other_labels and labels.isdisjoint(other_labels):
+            yield Assumption(
+                "class",
+                f"{file} and {other} have no tier in common, but each counts as observed for the "
+                "classes of the other. If it was not, read them separately, or select with --tiers",
+            )
+            return

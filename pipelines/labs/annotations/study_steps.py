@@ -1,0 +1,62 @@
+"""The steps in which a format sees more than one file. `read_study` runs them for every format."""
+
+from collections.abc import Callable, Container, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.labs.annotations.assumptions import Assumption
+from pipelines.labs.annotations.observation import Observation, Readings
+
+Observations = Sequence[Observation]
+
+
+class Selection(NamedTuple):
+    """The part of a study to read. Patterns may contain *, and none selects everything."""
+
+    observations: Sequence[str] = ()
+    tiers: Sequence[str] = ()
+    splits_modifiers: bool = False  # whether each modifier of a behaviour is a class of its own
+
+
+class StudySteps:
+    """The steps in their order. They change nothing, unless a format overrides them.
+
+    A step gets the files of all formats, and recognises its own by their `details`. It appends what
+    it assumes to `assumptions`. There are two studies in a comparison, and otherwise one.
+    """
+
+    def select(
+        self,
+        studies: Sequence[Readings],
+        selections: Sequence[Selection],
+        assumptions: list[Assumption],
+    ) -> Sequence[Readings]:
+        """Return the selected parts of each study's files, before their videos are searched."""
+        return studies
+
+    def choose_videos(
+        self,
+        readings: Readings,
+        files_with_video: Callable[[Readings], Container[Path]],
+        assumptions: list[Assumption],
+    ) -> Readings:
+        """Choose one video for each file that links several, such as two cameras.
+
+        `files_with_video(readings)` returns the files whose linked video can be found.
+        """
+        return readings
+
+    def name_alike(
+        self,
+        observations: Observations,
+        compared: Sequence[Observations],
+        assumptions: list[Assumption],
+    ) -> Observations:
+        """Name a study's subjects and classes, as if the `compared` studies were part of it."""
+        return observations
+
+    def reconcile(
+        self, sides: Sequence[Observations], assumptions: list[Assumption]
+    ) -> Sequence[Observations]:
+        """Rename or drop observations of one recording; `sides` has those of each study."""
+        return sides

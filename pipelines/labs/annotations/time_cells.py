@@ -1,0 +1,151 @@
+"""Parse numbers and times from spreadsheets: thousands separators and fractions of a day."""
+
+import re
+import unicodedata
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from itertools import product
+from pathlib import Path
+
+import numpy as np
+
+from pipelines.io.arrays import DoubleArray
+from pipelines.io.csv_rows import CsvRow, cell_text
+from pipelines.io.errors import DatasetError
+from pipelines.labs.annotations.cells import UNCLEAR, is_missing
+from pipelines.labs.annotations.timed_events import SECONDS_IN, parse_seconds, seconds_text
+
+# Lower bound of an event's duration: one frame of a high-speed camera.
+SHORTEST_SECONDS = 1 / 240
+_NUMBER = re.compile(r"(?=.*\d)\d*[.,]?\d*([eE][+-]?\d+)?")
+_THOUSANDS = re.compile(r"[1-9]\d{0,2}([.,'\u2019\s])\d{3}(\1\d{3})*(?P<rest>(?!\1)[.,]\d+)?")
+# Ambiguous: 1.234 may have a decimal point or a thousands separator.
+_UNCLEAR = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
+
+
+def time_reader(
+    path: Path, rows: Sequence[CsvRow], units: Mapping[str, str]
+) -> Callable[[CsvRow, str], float]:
+    """Return a function that reads a row's cell as seconds, or as a frame number.
+
+    `units` maps each time column to a key of `SECONDS_IN`, or to "frames".
+    """
+    texts = [row.values[name] for row in rows for name in units]
+    factors = {name: SECONDS_IN.get(unit, 1) for name, unit in units.items()}
+    decimal_marks = {*filter(None, map(decimal_mark, texts))}
+    if {*units.values()} == {"seconds"}:
+        if not decimal_marks:
+            _check_order(path, rows)
+        if _are_days(rows, [*units]) is None:
+            raise DatasetError(
+                f"{path} line {rows[0].line}: expected times in seconds, found "
+                f"{rows[0].values['start']} and nothing above 1. If a spreadsheet converted clock "
+                "times to fractions of a day, format the columns as [h]:mm:ss.000 and save the "
+                "table again. If they are seconds, round them to 0.001"
+            )
+
+    def read(row: CsvRow, name: str) -> float:
+        is_whole = units[name] in ("frames", "milliseconds")
+        text = _remove_thousands_separator(row.values[name], decimal_marks, is_whole)
+        seconds = parse_seconds(text, f"{path} line {row.line}")
+        return round(_number(text) * factors[name], 6) if _NUMBER.fullmatch(text) else seconds
+
+    return read
+
+
+def parse_numbers(
+    cells: Sequence[str], path: Path, lines: Sequence[int], column: str, is_count: bool = False
+) -> DoubleArray:
+    """Parse a column with decimal points or commas; missing values become NaN.
+
+    In a column of counts without decimals, 1.234 is read as 1234.
+    """
+    with suppress(ValueError, OverflowError):
+        return np.array([*map(int, cells)] if is_count else [c or "nan" for c in cells], np.float64)
+    texts = [*map(cell_text, cells)]
+    decimal_marks = {*filter(None, map(decimal_mark, texts))}
+    numbers = np.full(len(texts), np.nan)
+    for row, text in enumerate(texts):
+        plain = _remove_thousands_separator(text, decimal_marks, is_count and not decimal_marks)
+        try:
+            numbers[row] = _number(plain.replace("\u2212", "-"))
+        except ValueError:
+            if not is_missing(text) and text.casefold() not in (*UNCLEAR, "none"):
+                raise DatasetError(
+                    f"{path} line {lines[row]}: expected a number in column {column}, found "
+                    f"{text!r}"
+                ) from None
+    return numbers
+
+
+def _remove_thousands_separator(text: str, decimal_marks: Collection[str], is_whole: bool) -> str:
+    """Remove a number's thousands separator, given the decimal marks in the rest of its table.
+
+    >>> _remove_thousands_separator("1,234.5", decimal_marks="", is_whole=False)
+    '1234.5'
+
+    In 1,234 the comma is a decimal mark, unless the table has another, or counts whole frames:
+
+    >>> [_remove_thousands_separator("1,234", marks, is_whole=False) for marks in ("", ",", ".")]
+    ['1,234', '1,234', '1234']
+    >>> _remove_thousands_separator("1,234", decimal_marks="", is_whole=True)
+    '1234'
+    """
+    text = unicodedata.normalize("NFKC", text)
+    if not (match := _THOUSANDS.fullmatch(text)):
+        return text
+    separator = match[1]
+    table_allows_decimal = not decimal_marks or separator in decimal_marks
+    if _UNCLEAR.fullmatch(text) and table_allows_decimal and not is_whole:
+        return text
+    return text.replace(separator, "")
+
+
+def decimal_mark(text: str) -> str:
+    """Return the decimal separator of a number, or "" if it has none or is ambiguous."""
+    if match := _THOUSANDS.fullmatch(text):
+        return (match["rest"] or "")[:1]
+    return "".join({*text} & {*".,"}) if _NUMBER.fullmatch(text) else ""
+
+
+def _check_order(path: Path, rows: Sequence[CsvRow]) -> None:
+    """Reject an ambiguous thousands separator, as in a start time "1,234" that follows "950"."""
+    former: dict[str, str] = {}
+    for row in rows:
+        video, start = row.values["video"], row.values["start"]
+        before = former.get(video, "")
+        if _UNCLEAR.fullmatch(start) and before.isdigit() and _number(start) < int(before) < 1000:
+            raise DatasetError(
+                f"{path} line {row.line}: found the time {start} after {before}; write "
+                f"{re.sub('[.,]', '', start)}, or {start} s if it is a little more than a second"
+            )
+        former[video] = start
+
+
+def without_days(rows: Sequence[CsvRow], columns: Sequence[str]) -> list[CsvRow]:
+    """Convert fractions of a day, a spreadsheet's representation of 0:00:50, to seconds."""
+    if not _are_days(rows, columns):
+        return [*rows]
+    converted = [CsvRow(line, {**values}) for line, values in rows]
+    for (_, values), name in product(converted, columns):
+        if _NUMBER.fullmatch(values[name]):
+            values[name] = seconds_text(_number(values[name]) * SECONDS_IN["days"])
+    return converted
+
+
+def _are_days(rows: Sequence[CsvRow], columns: Sequence[str]) -> bool | None:
+    """Return whether the times are fractions of a day, or None if they could also be seconds."""
+    lengths, digits = [0.0], 0
+    for row in rows:
+        texts = {name: row.values[name] for name in columns if _NUMBER.fullmatch(row.values[name])}
+        numbers = {name: _number(text) for name, text in texts.items()}
+        if max(numbers.values(), default=0) >= 1:
+            return False
+        digits = max([digits, *(len(re.split("[.,]", text)[-1]) for text in texts.values())])
+        if len(numbers) > 1:
+            lengths.append(numbers.get("duration", max(numbers.values()) - min(numbers.values())))
+    return (0 < max(lengths) < SHORTEST_SECONDS or None) if digits > 6 else False
+
+
+def _number(text: str) -> float:
+    return float(text.replace(",", "."))

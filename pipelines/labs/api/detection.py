@@ -1,0 +1,235 @@
+"""`pipelines.find_events` and `motion find`."""
+
+import logging
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import nullcontext
+from functools import partial
+from pathlib import Path
+
+import pandas as pd
+
+from pipelines.io.errors import ConfigError, option
+from pipelines.io.file_identity import file_key
+from pipelines.io.unfinished import Unfinished
+from pipelines.io.written_files import check_replaceable, write_files
+from pipelines.labs.annotations.bouts import NO_CRITERION
+from pipelines.labs.annotations.observed_file import SIGNATURE, observed_path
+from pipelines.labs.annotations.timed_events import NOTHING
+from pipelines.labs.api.arguments import (
+    Paths,
+    check_number,
+    checked_paths,
+    listed_videos,
+    make_criterion,
+    output_path,
+)
+from pipelines.labs.api.budgets import budget_beside, check_budget_files, warn_of_assumed_units
+from pipelines.labs.api.event_frames import events_frame, make_variable_file
+from pipelines.labs.events.decoding import DetectedEvent
+from pipelines.labs.events.detections import Detections, Searched
+from pipelines.labs.events.event_exports import (
+    ENDINGS,
+    check_free,
+    event_files,
+    event_paths,
+    origins_of,
+)
+from pipelines.labs.events.find_events import (
+    PART_SECONDS,
+    Searcher,
+    WindowClassifier,
+    collect_events,
+    search_all,
+)
+from pipelines.labs.features.step_supply import results_of
+from pipelines.labs.inference.event_member import Events
+from pipelines.labs.inference.model import Model, usable
+from pipelines.labs.inference.model_folder import load_model
+from pipelines.labs.inference.search_recording import describe_search
+from pipelines.labs.observations.independence import SUBJECT, check_column
+from pipelines.labs.observations.labelled_video import check_labelled_video, write_labelled_video
+from pipelines.labs.observations.time_budget import budget_bytes
+from pipelines.labs.observations.variables import VariableTable
+from pipelines.labs.tracks.track_files import find_track_files
+from pipelines.labs.web_pages.build_new_recordings_page import detections_report
+from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS
+
+log = logging.getLogger(__name__)
+
+
+def find_events(
+    model: Model | str | Path,
+    videos: Paths,
+    out: str | Path | None = None,
+    *,
+    sensitivity: float = 1.0,
+    bin_seconds: float = BIN_SECONDS,
+    verbose: bool = False,
+    min_gap: float = 0.0,
+    min_bout: float = 0.0,
+    variables: pd.DataFrame | str | Path | None = None,
+    independent: str = "",
+) -> pd.DataFrame:
+    """Detect events in recordings, as `motion find` does.
+
+    Args:
+        model: A model folder, or a loaded model.
+        videos: A recording or a folder of them, or several of either. For a model that was trained
+            without videos, a recording may be a track file.
+        out: File to write the events to: .csv, .boris, .eaf or .json. The time budget and its
+            report are written beside it, and an interrupted search resumes. Or an .mp4 file, for
+            a labelled video of one recording.
+        sensitivity: Above 1 for fewer false negatives, below 1 for fewer false positives.
+        bin_seconds: Bin length of the time budget beside `out`.
+        verbose: Whether to print each recording's events when it is finished.
+        min_gap: Join the events of a behaviour across gaps below this many seconds.
+        min_bout: Then drop bouts below this many seconds.
+        variables: A table of variables for the time budget beside `out`, as in `time_budget`.
+        independent: The column of that budget's independent units, as in `time_budget`.
+
+    Returns:
+        A row per event, with the columns `video`, `start`, `end`, `label`, `probability` and, for
+        tracked animals, `subject`. `attrs["skipped"]` maps each recording that can't be used to the
+        reason, `attrs["recordings"]` describes the others, and `attrs["files"]` lists what was
+        written.
+
+    Raises:
+        PipelineError: If no recording can be used, if `out` would overwrite other work, or if the
+            machine fails, as with a full disk. After that, the same call resumes.
+    """
+    check_number("sensitivity", sensitivity)
+    check_number("bin_seconds", bin_seconds, MIN_BIN_SECONDS)
+    criterion, out = make_criterion(min_gap, min_bout), output_path(out, [*ENDINGS, ".mp4"])
+    variable_file = make_variable_file(variables)
+    if (variable_file or independent) and (not out or out.suffix == ".mp4"):
+        name = option("variables" if variable_file else "independent")
+        raise ConfigError(f"{name} is for the time budget; give an event file in {option('out')}")
+    videos, folder = checked_paths(videos), None
+    if not isinstance(model, Model):
+        folder, model = Path(model), load_model(model, "cpu")
+    detectors = [member.detector for member in model.members if isinstance(member, Events)]
+    uses_video = all(detector.step_settings.uses_video for detector in detectors)
+    recordings = _without_links(listed_videos(videos, "instead" if uses_video else "also"))
+    search = describe_search(model, recordings, sensitivity, criterion)
+    variable_table = VariableTable(variable_file, recordings) if variable_file else None
+    _check_independent(independent, model, variable_table)
+    paths = event_paths(out, recordings) if out else {}
+    if out:
+        _check_outputs(out, paths, search.identity)
+    searcher = _searcher(model, folder, recordings, sensitivity)
+    classes = [name for name in model.classes if name != NOTHING]
+    with Unfinished(out, Searched) if out else nullcontext() as journal:
+        # With a criterion, events are final only after the search.
+        is_streamed = verbose and criterion == NO_CRITERION
+        detections = search_all(
+            recordings, searcher, classes, journal, search.identity, is_streamed
+        )
+        detections = detections.finish(search)
+        if verbose and not is_streamed:
+            for recording in detections.recordings:
+                collect_events(recording.video, recording.events, is_printing=True)
+        for note in (*detections.track_use(), *detections.notes()):
+            log.warning("%s", note)
+        files = (
+            _write(
+                out, paths, detections, search.identity, bin_seconds, variable_table, independent
+            )
+            if out
+            else []
+        )
+    events = events_frame(detections)
+    events.attrs["files"] = [*map(str, files)]
+    return events
+
+
+def _check_independent(independent: str, model: Model, table: VariableTable | None) -> None:
+    """Refuse, before the search, a column that its budget will not have."""
+    columns = [*table.list_levels()] if table else []
+    if table and table.subject_variable in columns:
+        columns.append(SUBJECT)
+    if any(isinstance(member, Events) and member.cutting == "each" for member in model.members):
+        columns.append(SUBJECT)
+    check_column(independent, columns)
+
+
+def _without_links(videos: Sequence[str]) -> list[str]:
+    """Keep one path of each video file, so that a link to it is not searched again.
+
+    Links with track files of their own stay: cage1.mp4 and cage2.mp4 may be one video of two cages.
+    """
+    files = {video: file_key(Path(video)) or video for video in videos}
+    if len({*files.values()}) == len(videos):
+        return [*videos]
+    tracks, first_names = find_track_files(map(Path, videos)), dict[object, str]()
+    for video in videos:
+        # A track file can cover several recordings, which it identifies by name.
+        of_video = tracks.get(Path(video))
+        key = files[video], of_video and (file_key(of_video) or of_video, Path(video).stem)
+        if (first := first_names.setdefault(key, video)) != video:
+            log.warning("%s is the same file as %s, and counts once", video, first)
+    return [*first_names.values()]
+
+
+def _searcher(
+    model: Model, folder: Path | None, videos: Sequence[str], sensitivity: float
+) -> Searcher | WindowClassifier:
+    """Return the model's event detector, or else its clip classifier in a sliding window."""
+    for member in model.members:
+        if isinstance(member, Events):
+            detector = member.detector.with_sensitivity(sensitivity)
+            return Searcher(detector, member.encoder, member.cutting, videos, results_of(folder))
+    name = folder or "this model"
+    if sensitivity != 1:
+        raise ConfigError(
+            f"{option('sensitivity')} needs an event detector; {name} classifies clips"
+        )
+    if NOTHING not in model.classes:
+        log.warning(
+            f"{name} was trained on clips without a background class: expect false positives. Add "
+            f"clips of the class {NOTHING}, or train on annotated recordings"
+        )
+    return partial(_classified_windows, model)
+
+
+def _classified_windows(model: Model, video: str) -> Iterator[DetectedEvent]:
+    for part in map(usable, model.results([video], PART_SECONDS)):
+        yield DetectedEvent(part.start or 0.0, part.end or 0.0, part.predicted, part.probability)
+
+
+def _check_outputs(out: Path, paths: dict[str, Path], search: str) -> None:
+    if out.suffix == ".mp4":
+        check_labelled_video(out, [*paths])
+        return
+    check_free(paths, search)
+    check_replaceable(observed_path(out), SIGNATURE)
+    check_budget_files(budget_beside(out))
+
+
+def _write(
+    out: Path,
+    paths: dict[str, Path],
+    detections: Detections,
+    search: str,
+    bin_seconds: float,
+    variable_table: VariableTable | None,
+    independent: str,
+) -> Iterable[Path]:
+    """Write the events, their time budget and its report; or else a labelled video."""
+    if out.suffix == ".mp4":
+        write_labelled_video(out, detections.to_budget().recordings[0], detections.classes)
+        return [out]
+    table, budget = budget_beside(out), detections.to_budget()
+    warnings = variable_table.warn_of_unobserved(budget.recordings) if variable_table else []
+    budget = budget._replace(warnings=warnings).with_variables(variable_table, independent)
+    warn_of_assumed_units(budget)
+    for sentence in [*warnings, *budget.list_caveats().validation]:
+        log.warning("%s", sentence)
+    files = event_files(out, detections, paths) | {
+        table: budget_bytes(*budget.tabulate(bin_seconds)),
+        table.with_suffix(".html"): detections_report(table.stem, detections, out, budget).encode(),
+    }
+    # A file may have been corrected during the search, and a skipped recording may be in it.
+    paths = {one.video: paths[one.video] for one in detections.recordings}
+    _check_outputs(out, paths, search)
+    write_files(files, origins_of(paths, search))
+    return [path for path in files if path != observed_path(out)]

@@ -1,0 +1,153 @@
+"""Interfaces and cross-validation shared by the classifiers on cached features.
+
+Shapes: V videos, K classes. Classifiers are stored as plain arrays. They score one video at a time,
+so that a prediction does not depend on the rest of a batch.
+"""
+
+import functools
+import warnings
+from collections import Counter
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, Self
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pipelines.evaluation.margins import as_probabilities as as_probabilities
+from pipelines.evaluation.margins import class_margins as class_margins
+from pipelines.io.arrays import Arrays, DoubleArray, FloatArray, IntArray
+from pipelines.labs.features.motion_grid import MOTION
+
+if TYPE_CHECKING:
+    pass
+
+# Number of cross-validation folds if videos are not grouped by recording.
+NUM_PARTS = 3
+
+
+class Score(NamedTuple):
+    """A classifier's output for one video."""
+
+    probabilities: FloatArray  # (K,)
+    embedding: FloatArray  # L2-normalised, for cosine similarity
+    familiarity: DoubleArray | None = None  # negated novelty score per class, (K,)
+
+
+class FeaturePair(NamedTuple):
+    """Motion and appearance features of one video."""
+
+    motion: FloatArray  # see `pipelines.labs.features.motion_volume`
+    looks: NDArray[np.floating]  # (P, D), see `pipelines.labs.features.appearance`
+
+
+class TrainingVideos(NamedTuple):
+    """A classifier's training data."""
+
+    features: NDArray[np.floating]  # (V, ...)
+    labels: IntArray  # in [0, K), with at least two classes
+    groups: Sequence[str]  # recording of each video, or the video's id if unknown
+    num_classes: int
+    seed: int
+    unlabelled: Sequence[FloatArray] = ()  # features of unlabelled videos
+    looks: NDArray[np.floating] | None = None  # appearance of the labelled videos, (V, P, D)
+    # Precomputed pairwise motion similarities of the labelled, then the unlabelled videos.
+    matches: FloatArray | None = None
+    is_full_band: bool = False  # Legacy (0.1): also compare high spatial frequencies.
+
+
+class TrainedClassifier(Protocol):
+    """A fitted classifier of video features."""
+
+    def score(self, features: Any, /) -> Score:  # noqa: ANN401 - an array or `FeaturePair`
+        """Classify one video."""
+
+    def arrays(self) -> dict[str, NDArray[np.generic]]:
+        """Return the arrays from which the classifier can be restored."""
+
+
+class FeatureClassifier(TrainedClassifier, Protocol):
+    """A classifier that can be fitted and restored on its own."""
+
+    @classmethod
+    def fit(cls, videos: TrainingVideos, /) -> Self:
+        """Fit a new classifier."""
+
+    @classmethod
+    def restore(cls, arrays: Arrays, num_classes: int, /) -> Self:
+        """Rebuild a classifier from its `arrays`."""
+
+
+def held_out_folds(
+    labels: Sequence[object], groups: Sequence[str], max_folds: int
+) -> list[tuple[IntArray, IntArray]]:
+    """Return (train, test) indices of up to `max_folds` stratified group folds, possibly none.
+
+    Without groups, consecutive videos are held out together: they are sorted by name, and
+    neighbours often come from one recording.
+    """
+    # In very small datasets, each video stays its own group.
+    if len({*groups}) == len(groups) > NUM_PARTS * len({*labels}):
+        groups = _parts(labels)
+    num = min(max_folds, max(Counter(labels).values()), len({*groups}))
+    return _folds(tuple(labels), tuple(groups), num) if num > 1 else []
+
+
+def _parts(labels: Sequence[object]) -> list[str]:
+    """Split each class into `NUM_PARTS` contiguous blocks; return each video's block."""
+    totals, before = Counter(labels), Counter[object]()
+    parts = []
+    for label in labels:
+        parts.append(str(NUM_PARTS * before[label] // totals[label]))
+        before[label] += 1
+    return parts
+
+
+# Training requests the same folds repeatedly.
+@functools.lru_cache(1)
+def _folds(
+    labels: tuple[object, ...], groups: tuple[str, ...], num: int
+) -> list[tuple[IntArray, IntArray]]:
+    from sklearn.model_selection import StratifiedGroupKFold
+
+    folds = StratifiedGroupKFold(num, shuffle=True, random_state=0)
+    # scikit-learn warns about classes with fewer videos than folds, and may leave a fold empty.
+    with warnings.catch_warnings(action="ignore"):
+        return [fold for fold in folds.split(labels, labels, groups) if all(map(len, fold))]
+
+
+def raised(probabilities: NDArray[np.floating], power: float) -> FloatArray:
+    """Raise probabilities to a power (an inverse temperature) and renormalise them."""
+    if power == 1:
+        return np.asarray(probabilities, np.float32)
+    powers = probabilities**power
+    return np.asarray(powers / powers.sum(axis=-1, keepdims=True), np.float32)
+
+
+def unit(vector: FloatArray) -> FloatArray:
+    return np.asarray(vector / max(float(np.linalg.norm(vector)), 1e-12), np.float32)
+
+
+class PriorIfMotionless:
+    """Wrapper of a motion classifier that predicts the class prior for motionless videos.
+
+    Legacy (0.1): models without a stored prior always use the classifier.
+    """
+
+    def __init__(self, inner: TrainedClassifier, class_shares: FloatArray | None) -> None:
+        self._inner, self._prior = inner, class_shares
+
+    def score(self, volume: FloatArray) -> Score:
+        score = self._inner.score(volume)
+        if self._prior is None or volume[..., MOTION].any():
+            return score
+        return score._replace(probabilities=self._prior)
+
+    def arrays(self) -> dict[str, np.ndarray]:
+        prior = {} if self._prior is None else {"class_shares": self._prior}
+        return {**self._inner.arrays(), **prior}
+
+
+def class_shares(videos: TrainingVideos) -> FloatArray:
+    """Return the class prior (K,)."""
+    counts = np.bincount(videos.labels, minlength=videos.num_classes)
+    return np.asarray(counts / counts.sum(), np.float32)

@@ -1,0 +1,54 @@
+"""Calibrate the confidence of a detector's events."""
+
+from collections.abc import Sequence
+
+import numpy as np
+from sklearn.linear_model import LogisticRegression
+
+from pipelines.labs.annotations import intervals
+from pipelines.labs.events import decoding, detector
+from pipelines.labs.events.training_recordings import AnnotatedRecording, with_annotated_intervals
+from pipelines.labs.observations import metrics
+
+# Number of synthetic detections that regularise Platt scaling towards its default.
+NUM_PRIOR_EVENTS = 5
+
+
+def observed_detections(
+    events: Sequence[decoding.DetectedEvent], unobserved: intervals.Unobserved
+) -> list[decoding.DetectedEvent]:
+    """Clip each detection to the time that was labelled for its class."""
+    always = [intervals.ALWAYS]
+    observed = {label: intervals.without(always, spans) for label, spans in unobserved.items()}
+    return [
+        event._replace(start=part.start, end=part.end)
+        for event in events
+        for part in intervals.within([event.event], observed.get(event.label, always), True)
+    ]
+
+
+def fit_calibration(
+    recordings: Sequence[AnnotatedRecording], detected: Sequence[Sequence[decoding.DetectedEvent]]
+) -> detector.PlattScaling:
+    """Calibrate event scores by logistic regression on out-of-fold detections (Platt scaling).
+
+    `detected` must come from detectors with the default calibration. That default also enters as
+    `NUM_PRIOR_EVENTS` pseudo-events, so that a few detections can't give extreme probabilities.
+    """
+    scores = np.linspace(0, 1, NUM_PRIOR_EVENTS)
+    prior = np.array([detector.DEFAULT_CALIBRATION(score) for score in scores])
+    examples = [*zip(scores, [True] * NUM_PRIOR_EVENTS, prior, strict=True)]
+    examples += zip(scores, [False] * NUM_PRIOR_EVENTS, 1 - prior, strict=True)
+    for recording, events in zip(recordings, detected, strict=True):
+        (one,) = with_annotated_intervals([recording]) or [recording]
+        events = observed_detections(events, one.unobserved)
+        named = [event.event for event in events]
+        right = {index for _, index in metrics.matches(one.events, named)}
+        for index, event in enumerate(events):
+            if index in right or intervals.within([event.event], one.annotated):
+                examples.append(
+                    (detector.DEFAULT_CALIBRATION.score(event.probability), index in right, 1.0)
+                )
+    scores, is_right, weights = (np.array(column) for column in zip(*examples, strict=True))
+    model = LogisticRegression(C=100.0).fit(scores[:, None], is_right, weights)
+    return detector.PlattScaling(float(model.coef_[0, 0]), float(model.intercept_[0]))

@@ -1,0 +1,229 @@
+"""The result of a search for events: what was detected in each recording, and what is missing."""
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from statistics import fmean
+from typing import NamedTuple, Self, TypeVar
+
+import numpy as np
+from msgspec.structs import replace
+
+from pipelines.io.errors import DatasetError, listed
+from pipelines.labs.annotations.assumptions import Assumption, describe_assumptions
+from pipelines.labs.annotations.bouts import NO_CRITERION, BoutCriterion
+from pipelines.labs.annotations.intervals import ALWAYS, Span, within, without
+from pipelines.labs.annotations.observation import CodingScheme, Observation
+from pipelines.labs.annotations.search_record import SearchRecord, digest_events
+from pipelines.labs.annotations.skipped import NONE_SKIPPED, Skipped, animal_in, skipped_notes
+from pipelines.labs.annotations.timed_events import POINT_SECONDS, Event
+from pipelines.labs.events.decoding import DetectedEvent
+from pipelines.labs.observations.budget_table import StudyBudget
+from pipelines.labs.observations.caveats import describe_training_recordings
+from pipelines.labs.observations.scored_recording import ScoredRecording
+from pipelines.labs.tracks.tracks import MAX_LOST
+from pipelines.video.timeline import Timeline
+from pipelines.video.tracker_names import is_track_file
+
+AnyEvent = TypeVar("AnyEvent", Event, DetectedEvent)
+# The image's jump across a gap looks like motion. Shorter remains of a cut event are dropped.
+MIN_PIECE_SECONDS = 0.5
+
+
+class Searched(NamedTuple):
+    """One recording. It is stored as a JSON array, so fields keep their positions."""
+
+    video: str
+    seconds: float
+    fps: float
+    events: Sequence[DetectedEvent]
+    subjects: tuple[str, ...] = ("",)  # the tracked animals; "" for the whole frame
+    # Fraction of the time for which each animal is missing from the tracks.
+    lost: Mapping[str, float] | None = None
+    is_novel: bool = False  # whether its scene is unlike those of the training recordings
+    tracks: str = ""  # the track file that was used
+    remarks: tuple[str, ...] = ()  # warnings about the tracks or the video
+    unusable: Mapping[str, str] | None = None  # why an animal was not searched
+    gaps: tuple[Span, ...] = ()  # time without frames
+    on_timeline: tuple[str, ...] = ()  # warnings about pauses and clocks
+    misses: tuple[DetectedEvent, ...] = ()  # see `likely_misses`
+
+    @property
+    def unseen(self) -> dict[str, str]:
+        """Why some animals were not observed, as opposed to inactive."""
+        never = (subject for subject, share in (self.lost or {}).items() if share == 1)
+        return {
+            **dict.fromkeys(never, "this animal is in no frame of the tracks"),
+            **(self.unusable or {}),
+        }
+
+    def renamed(self, video: str) -> Self:
+        """Replace the recording's path, also at the start of its warnings."""
+        starts = f"{self.video} ", f"{self.video}: "
+        remarks = tuple(
+            video + remark.removeprefix(self.video) if remark.startswith(starts) else remark
+            for remark in self.remarks
+        )
+        return self._replace(video=video, remarks=remarks)
+
+    def clipped(self) -> Self:
+        return self._replace(events=[clipped(event, self.seconds) for event in self.events])
+
+    def remove_gaps(self, timeline: Timeline) -> Self:
+        """Cut the events where the video has no frames, and add the warnings on its timeline."""
+        events = [*cut_at_gaps(self.events, timeline.gaps)]
+        return self._replace(
+            events=events,
+            misses=tuple(cut_at_gaps(self.misses, timeline.gaps)),
+            gaps=tuple(timeline.gaps),
+            on_timeline=tuple(timeline.remarks),
+        )
+
+    def apply_criterion(self, criterion: BoutCriterion) -> Self:
+        """Replace events by bouts, whose confidence is the mean of their parts', by duration."""
+        if criterion == NO_CRITERION:
+            return self
+        recorded, events, bouts = without([ALWAYS], self.gaps), sorted(self.events), []
+        starts = [event.start for event in events]
+        for bout in criterion.apply((event.event for event in events), lambda label: recorded):
+            meanwhile = events[bisect_left(starts, bout.start) : bisect_right(starts, bout.end)]
+            parts = [part for part in meanwhile if (part.label, part.subject) == bout[2:]]
+            durations = [part.end - part.start or POINT_SECONDS for part in parts]
+            confidence = fmean([part.probability for part in parts], durations)
+            bouts.append(parts[0]._replace(end=bout.end, probability=confidence))
+        return self._replace(events=bouts)
+
+
+def cut_at_gaps(events: Iterable[DetectedEvent], gaps: Sequence[Span]) -> Iterator[DetectedEvent]:
+    """Yield the pieces of the events that have frames.
+
+    >>> [piece[:2] for piece in cut_at_gaps([DetectedEvent(8, 70.2, "run", 0.9)], [(10, 70)])]
+    [(8, 10)]
+    """
+    recorded = without([ALWAYS], gaps)
+    for event in events:
+        for piece in within([event.event], recorded):
+            if piece == event.event or piece.end - piece.start > MIN_PIECE_SECONDS:
+                yield event._replace(start=piece.start, end=piece.end)
+
+
+def clipped(event: AnyEvent, seconds: float) -> AnyEvent:
+    """End an event with its video, whose last time step is usually incomplete."""
+    # Round down, since exports round to the nearest millisecond.
+    last = float(np.floor(round(1000 * seconds, 6))) / 1000
+    return event._replace(start=min(event.start, last), end=min(event.end, last))
+
+
+def rounded(event: DetectedEvent) -> Event:
+    """Round the times as in exported files."""
+    return event.event._replace(start=round(event.start, 3), end=round(event.end, 3))
+
+
+class Detections(NamedTuple):
+    recordings: Sequence[Searched]
+    classes: Sequence[str] = ()  # those that the model can detect
+    point_classes: Sequence[str] = ()
+    skipped: Skipped = NONE_SKIPPED
+    search: SearchRecord | None = None
+
+    def finish(self, search: SearchRecord) -> Self:
+        """Apply the bout criterion of a search, and complete its record."""
+        recordings = [recording.apply_criterion(search.criterion) for recording in self.recordings]
+        digests = [
+            digest_events(video, map(rounded, events)) for video, _, _, events, *_ in recordings
+        ]
+        notes = self._list_doubts()
+        if trained_on := [*search.training_recordings]:
+            notes[describe_training_recordings(trained_on)] = trained_on
+        search = replace(search, notes=[*notes], recordings_by_note=notes, event_digests=digests)
+        return self._replace(recordings=recordings, search=search)
+
+    @property
+    def has_subjects(self) -> bool:
+        return any(any(one.subjects) for one in self.recordings)
+
+    def observations(self) -> list[Observation]:
+        """Return an observation of each recording. They share a coding scheme."""
+        events = [event for one in self.recordings for event in one.events]
+        labels = {event.label for event in events}
+        states = {event.label for event in events if event.end > event.start}
+        points = {*self.point_classes, *labels} - states
+        scheme = CodingScheme(frozenset({*self.classes, *labels}), frozenset(points))
+        return [
+            _observation(recording, scheme)._replace(search=self.search, is_unedited=True)
+            for recording in self.recordings
+        ]
+
+    def to_budget(self) -> StudyBudget:
+        criterion = self.search.criterion if self.search else NO_CRITERION
+        recordings = [ScoredRecording.of([part], self.classes) for part in self.observations()]
+        return StudyBudget(recordings, self.classes, criterion)
+
+    def all_skipped(self) -> Skipped:
+        """Return the skipped recordings, and the animals that are never tracked in the others."""
+        return {**self.skipped} | {
+            animal_in(one.video, subject): reason
+            for one in self.recordings
+            for subject, reason in one.unseen.items()
+        }
+
+    def track_use(self, most: int = 5) -> list[str]:
+        """Name at most `most` of the track files that were used, unless they are the recordings."""
+        files = [
+            one.tracks for one in self.recordings if one.tracks and not is_track_file(one.video)
+        ]
+        return [f"Track files used: {listed([*dict.fromkeys(files)], most)}"] if files else []
+
+    def notes(self) -> list[str]:
+        """Return what the result lacks, and which parts of it are doubtful."""
+        notes = skipped_notes(self.all_skipped())
+        notes += self.search.notes if self.search else self._list_doubts()
+        notes += describe_assumptions(
+            Assumption("time", remark, recording.video)
+            for recording in self.recordings
+            for remark in recording.on_timeline
+        )
+        if self.skipped:
+            total = len(self.recordings) + len(self.skipped)
+            notes.append(
+                f"The result lacks {len(self.skipped)} of {total} recordings. They have no rows in "
+                "time budgets, and don't count in comparisons."
+            )
+        return notes
+
+    def _list_doubts(self) -> dict[str, list[str]]:
+        """Map the warnings that a later budget can't derive from the files to their recordings."""
+        notes = dict[str, list[str]]()
+        for recording in self.recordings:
+            for note in [*_describe_lost_animals(recording), *recording.remarks]:
+                notes.setdefault(note, []).append(recording.video)
+        if novel := [one.video for one in self.recordings if one.is_novel]:
+            total = len(self.recordings) + len(self.skipped)
+            note = (
+                f"{len(novel)} of {total} recordings look unlike the training recordings, as with "
+                f"another camera position or lighting: {listed(novel, 3)}. Their events may be "
+                "wrong. Check some, or annotate a recording of this setup and train again."
+            )
+            notes[note] = novel
+        return notes
+
+
+def _describe_lost_animals(recording: Searched) -> Iterator[str]:
+    for subject, share in (recording.lost or {}).items():
+        if MAX_LOST < share < 1:
+            yield (
+                f"{recording.video}: {subject or 'the animal'} is missing from the tracks for "
+                f"{min(99, round(100 * share))} % of the time, which counts as time without events"
+            )
+
+
+def _observation(one: Searched, scheme: CodingScheme) -> Observation:
+    events = [*map(rounded, one.events)]
+    subjects = dict.fromkeys([*one.subjects, *(event.subject for event in events)])
+    seen = tuple(subject for subject in subjects if subject not in one.unseen)
+    observed = without([(0.0, one.seconds)], one.gaps)
+    return Observation(one.video, events, observed, scheme, seen, one.seconds, one.fps)
+
+
+def none_usable(skipped: Skipped) -> DatasetError:
+    reasons = "\n".join(skipped_notes(skipped)[:3])
+    return DatasetError(f"none of {len(skipped)} recordings can be used\n{reasons}")

@@ -1,0 +1,326 @@
+"""Detect events in recordings, with an event detector or with a clip classifier."""
+
+import contextlib
+import logging
+import sys
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from itertools import chain, pairwise
+from pathlib import Path
+
+import msgspec
+import numpy as np
+
+from pipelines.io.errors import RECORDING_ERRORS, DatasetError, listed
+from pipelines.io.file_identity import size_and_time
+from pipelines.io.progress import Progress
+from pipelines.io.system import interruptible
+from pipelines.io.threads import num_processors, on_a_core
+from pipelines.io.unfinished import Unfinished
+from pipelines.labs.annotations.search_record import SearchRecord
+from pipelines.labs.annotations.timed_events import NOTHING
+from pipelines.labs.classifiers.calibration import stated_percent
+from pipelines.labs.events.decoding import DetectedEvent
+from pipelines.labs.events.detections import Detections, Searched, clipped, cut_at_gaps, none_usable
+from pipelines.labs.events.detector import EventDetector
+from pipelines.labs.events.event_volumes import volume_readers
+from pipelines.labs.events.likely_misses import find_likely_misses
+from pipelines.labs.events.novelty import (
+    FLICKER_FACTOR,
+    FLICKER_LEVELS,
+    MAX_NOVELTY,
+    flicker,
+    mean_scene,
+    novelty_score,
+    sampled_frame_rates,
+)
+from pipelines.labs.events.streaming import StreamingDetector
+from pipelines.labs.features.appearance import ImageEncoder
+from pipelines.labs.features.frame_rates import on_frame_rate
+from pipelines.labs.features.step_features import absent_steps
+from pipelines.labs.features.step_source import StepSource
+from pipelines.labs.features.step_store import Digests, StoredSteps
+from pipelines.labs.features.step_supply import StepSupply
+from pipelines.labs.features.track_review import TrackReview, review_tracks
+from pipelines.labs.tracks.crops import required_tracks
+from pipelines.labs.tracks.recording_times import read_timeline
+from pipelines.labs.tracks.track_files import find_track_files
+from pipelines.labs.tracks.track_reading import read_box_warnings
+from pipelines.labs.tracks.tracks import CropMode
+from pipelines.video.frame_size import on_small_frames
+from pipelines.video.pause_setting import read_pause_setting
+
+# For detection with a clip classifier: the window step, and the minimum probability of an event.
+PART_SECONDS, MIN_PROBABILITY = 0.5, 0.7
+
+log = logging.getLogger(__name__)
+
+# Classifies the consecutive windows of a recording with a clip classifier.
+WindowClassifier = Callable[[str], Iterable[DetectedEvent]]
+
+
+class StoredSearch(msgspec.Struct):
+    """The output of the rule `search_recording`."""
+
+    classes: Sequence[str]
+    point_classes: Sequence[str]
+    searched: Searched | None = None  # None if the recording can't be used
+    problem: str = ""  # why not
+    search: SearchRecord = msgspec.field(default_factory=SearchRecord)  # legacy (0.8): not stored
+    training_digest: str = ""  # of the recording, if the model was trained on it
+
+
+class Searcher:
+    """Runs an event detector on recordings, with the encoder and crops that it was trained with.
+
+    Features are shared with the project whose results folder is `results`, if there is one.
+    """
+
+    def __init__(
+        self,
+        detector: EventDetector,
+        encoder: ImageEncoder | None,
+        crop_mode: CropMode,
+        videos: Sequence[str],
+        results: Path | None = None,
+    ) -> None:
+        self._detector, self._encoder = detector, encoder
+        self._results, self.point_classes = results, detector.point_classes
+        keypoints, steps = detector.search_settings.keypoints, detector.step_settings
+        self.tracks, problems = required_tracks([*map(Path, videos)], crop_mode, keypoints)
+        self.skipped = {video: problems[Path(video)] for video in videos if Path(video) in problems}
+        self.sources = {}
+        for video in (video for video in videos if video not in self.skipped):
+            with skipping(video, self.skipped):
+                tracks = self.tracks.get(Path(video))
+                source = StepSource.of(Path(video), tracks, crop_mode, steps)
+                _review(detector, source)  # before the slow extraction
+                self.sources[video] = source
+        if crop_mode == "whole" and (
+            files := sorted({*find_track_files(map(Path, videos)).values()})
+        ):
+            names = listed([*map(str, files)], 5)
+            log.warning(f"Track files not used: {names} (the model was trained without tracks)")
+        if not self.sources:
+            raise none_usable(self.skipped)
+
+    def search(self, videos: Sequence[str], is_printing: bool) -> Generator[Searched, None, None]:
+        """Yield the usable recordings in order, using all cores; add the others to `skipped`."""
+        sources = {video: self.sources[video] for video in videos if video in self.sources}
+        cores, is_shown = num_processors(), _shows_progress(is_printing)
+        extracted = [*chain(*map(self._detector.sources_of, sources.values()))]
+        with StepSupply(extracted, self._encoder, self._results, cores, is_shown) as supply:
+
+            def search(source: StepSource) -> Searched:
+                with supply.features(self._detector.sources_of(source)) as stored:
+                    return on_a_core(search_recording, self._detector, stored, source)
+
+            pool = ThreadPoolExecutor(cores)
+            try:
+                futures = [pool.submit(search, source) for source in sources.values()]
+                for video, future in zip(sources, futures, strict=True):
+                    with skipping(video, self.skipped):
+                        searched = interruptible(future).result()._replace(video=video)
+                        collect_events(video, searched.events, is_printing)
+                        yield searched
+            finally:
+                pool.shutdown(wait=False, cancel_futures=True)
+
+
+def _review(detector: EventDetector, source: StepSource) -> TrackReview:
+    """Check the tracks; raise a DatasetError if no animal has all of the model's keypoints."""
+    if not source.tracks:
+        return TrackReview()
+    paths, is_each = (Path(source.tracks), Path(source.video)), source.crop_mode == "each"
+    if not detector.search_settings.keypoints.names:
+        return TrackReview(read_box_warnings(*paths))
+    review = review_tracks(*paths, source.steps, detector.tracks, is_each)
+    if review.unusable and not review.has_usable:
+        raise DatasetError(next(iter(review.unusable.values())))
+    return review
+
+
+def search_recording(
+    detector: EventDetector, extracted: Sequence[StoredSteps], source: StepSource
+) -> Searched:
+    """Detect the events of each subject, holding a few minutes of features at a time.
+
+    `extracted` has the files of `detector.sources_of(source)`.
+    """
+    events: list[DetectedEvent] = []
+    stored, misses = extracted[0], []
+    volumes_of, is_novel, lost = volume_readers(source), False, {}
+    review = _review(detector, source)
+    for subject in (name for name in stored.subjects if name not in review.unusable):
+        search, num_steps, num_lost = StreamingDetector(detector, volumes_of(subject)), 0, 0
+        for block, following in pairwise(chain(detector.blocks_of(extracted, subject), [None])):
+            assert block is not None
+            ended = search.add(block, is_last=following is None)
+            events += [event._replace(subject=subject) for event in ended]
+            num_steps, num_lost = num_steps + len(block), num_lost + int(absent_steps(block).sum())
+        if num_steps:
+            detected = [event.event for event in events if event.subject == subject]
+            misses += find_likely_misses(detector, np.vstack(search.step_scores), detected, subject)
+        lost[subject] = num_lost / num_steps if num_steps else 1.0
+        if (
+            detector.scenes is not None
+            and (scene := mean_scene(stored.blocks(subject))) is not None
+        ):
+            is_novel |= novelty_score(scene, detector.scenes) > MAX_NOVELTY
+    if min(lost.values(), default=1) == 1:
+        raise DatasetError("expected a time step that shows an animal, found none")
+    timeline = read_timeline(Path(source.video))
+    searched = Searched(
+        source.video,
+        timeline.seconds,
+        timeline.fps,
+        sorted(events) if source.tracks else events,
+        tuple(stored.subjects),
+        lost,
+        is_novel,
+        source.tracks,
+        (*review.remarks, *_on_footage(detector, stored, source)),
+        review.unusable,
+        misses=tuple(clipped(miss, timeline.seconds) for miss in misses),
+    )
+    return searched.clipped().remove_gaps(timeline)
+
+
+def _on_footage(detector: EventDetector, stored: StoredSteps, source: StepSource) -> Iterator[str]:
+    """Warn of a video whose size, frame rate or flicker is unlike that of the training videos."""
+    if not source.steps.uses_video:
+        return
+    video, network = Path(source.video), detector.video_network
+    yield from on_small_frames(video, detector.min_side_px)
+    rates = sampled_frame_rates(video, stored.blocks(stored.subjects[0]), source.steps.step_seconds)
+    has_only_timed_pairs = bool(network and network.has_timed_pairs and detector.is_fast)
+    yield from on_frame_rate(video, rates, detector.frame_rates, has_only_timed_pairs)
+    level = flicker(chain.from_iterable(map(stored.blocks, stored.subjects)))
+    if level > FLICKER_FACTOR * detector.max_flicker + FLICKER_LEVELS:
+        yield (
+            f"{source.video} has flicker, noise or camera shake: the whole image changes by "
+            f"{level:.1f} grey levels per frame, in training by at most {detector.max_flicker:.1f}"
+            ". Check its events, or annotate a recording of this setup and train again"
+        )
+
+
+def search_all(
+    videos: Sequence[str],
+    searcher: Searcher | WindowClassifier,
+    classes: Sequence[str],
+    journal: Unfinished[Searched] | None = None,
+    search: str = "",
+    is_printing: bool = False,
+) -> Detections:
+    """Search recordings with an event detector, or with a clip classifier in a sliding window.
+
+    An interrupted run is resumed from the `journal` if `search`, which identifies the model and its
+    settings, is unchanged. Recordings whose own inputs have changed are searched again.
+    """
+    # Legacy (0.11): with `tracks`, its journals of videos without tracks stay valid.
+    saved = (
+        journal.begin(videos, _states(videos, searcher), search=search, tracks=[])
+        if journal
+        else {}
+    )
+    finished = {video: results[-1] for video, results in saved.items()}
+    pending = [video for video in videos if video not in finished]
+    if isinstance(searcher, Searcher):
+        points, skipped = searcher.point_classes, searcher.skipped
+        results = searcher.search(pending, is_printing)
+    else:
+        points, skipped = [], {}
+        results = _in_windows(searcher, pending, skipped, is_printing)
+    with contextlib.closing(results):
+        for result in results:
+            finished[result.video] = result
+            if journal:
+                journal.add(result)
+    skipped = {video: skipped[video] for video in videos if video not in finished}
+    if not finished:
+        raise none_usable(skipped)
+    searched = [finished[video] for video in videos if video in finished]
+    return Detections(searched, classes, points, skipped)
+
+
+def _states(videos: Sequence[str], searcher: Searcher | WindowClassifier) -> dict[str, str]:
+    """Identify the inputs of those recordings whose events depend on more than a video file."""
+    sources, states = searcher.sources if isinstance(searcher, Searcher) else {}, {}
+    for video in videos:
+        try:
+            pauses = read_pause_setting(Path(video))
+        except DatasetError as error:  # The search reports it.
+            pauses = str(error)
+        if (source := sources.get(video)) and source.tracks:
+            states[video] = " ".join(
+                [source.address, source.tracks, *Digests.of(source, None), pauses]
+            )
+        elif pauses:
+            states[video] = f"{size_and_time(video)} {pauses}"
+    return states
+
+
+def _in_windows(
+    classify: WindowClassifier, videos: Sequence[str], skipped: dict[str, str], is_printing: bool
+) -> Generator[Searched, None, None]:
+    for video in videos:
+        with skipping(video, skipped):
+            path, is_shown = Path(video), _shows_progress(is_printing)
+            timeline = read_timeline(path)
+            with Progress(path.name, round(timeline.seconds), "seconds", is_shown=is_shown) as bar:
+                parts = joined_parts(classify(video), bar.reach)
+                events = (clipped(part, timeline.seconds) for part in parts)
+                pieces = collect_events(video, cut_at_gaps(events, timeline.gaps), is_printing)
+            yield Searched(video, timeline.seconds, timeline.fps, pieces).remove_gaps(timeline)
+
+
+@contextlib.contextmanager
+def skipping(video: str, skipped: dict[str, str]) -> Iterator[None]:
+    """Record why a recording can't be used. Failures of the machine are raised."""
+    try:
+        yield
+    except RECORDING_ERRORS as error:
+        skipped[video] = str(error)
+
+
+def _shows_progress(is_printing: bool) -> bool:
+    """If events are printed, show progress only on a terminal, not in a file or pipe."""
+    return not is_printing or (sys.stdout.isatty() and sys.stderr.isatty())
+
+
+def collect_events(
+    video: str, stream: Iterable[DetectedEvent], is_printing: bool
+) -> list[DetectedEvent]:
+    """Return the events, and optionally print each as it arrives."""
+    events = []
+    for event in stream:
+        events.append(event)
+        if is_printing:
+            confidence = stated_percent(event.probability)
+            timing = f"{event.start:8.1f} {event.end:8.1f}  {confidence:3} %"
+            what = ": ".join(filter(None, [event.subject, event.label]))
+            sys.stdout.write(f"{video}  {timing}  {what}\n")
+            sys.stdout.flush()
+    if is_printing and not events:
+        sys.stderr.write(f"{video}: no events found\n")
+    return events
+
+
+def joined_parts(
+    parts: Iterable[DetectedEvent], reached: Callable[[float], None] = lambda seconds: None
+) -> Iterator[DetectedEvent]:
+    """Merge consecutive confident windows of the same class into events."""
+    last: DetectedEvent | None = None
+    for part in parts:
+        reached(part.end)
+        is_confident = part.probability >= MIN_PROBABILITY and part.label != NOTHING
+        if last and is_confident and last.label == part.label:
+            share = (part.end - part.start) / (part.end - last.start)
+            probability = (1 - share) * last.probability + share * part.probability
+            last = DetectedEvent(last.start, part.end, last.label, probability)
+            continue
+        if last:
+            yield last
+        last = part if is_confident else None
+    if last:
+        yield last

@@ -1,0 +1,128 @@
+"""Fit detectors with the video network: beside the other scorers, or alone as a fast model."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple, Self
+
+import msgspec
+import numpy as np
+from safetensors import SafetensorError, safe_open
+
+from pipelines.io.arrays import FloatArray
+from pipelines.io.atomic import write_bytes
+from pipelines.io.errors import reading_artifact
+from pipelines.io.features_store import packed
+from pipelines.labs.events.detector import EventDetector
+from pipelines.labs.events.fit_detector import Fitted
+from pipelines.labs.events.model_selection import best_blend, best_smoothings
+from pipelines.labs.events.novelty import training_scenes
+from pipelines.labs.events.training_recordings import AnnotatedRecording
+from pipelines.labs.events.training_set import TrainingSet
+from pipelines.labs.events.video_scorer import VideoScorer, with_probabilities
+
+# A model averages this many networks, which bounds the time of a search. It takes the last ones:
+# with few groups, those hold nothing out.
+ENSEMBLE_SIZE = 4
+# Candidates for the network's weight. The other scorers always keep some, for `motion ask`.
+WEIGHTS = (0.0, 0.25, 0.5, 0.75)
+# The network must gain this many points, divided by the square root of the number of events: about
+# one standard error of F1.
+MIN_GAIN = 30.0
+# Rarer background counts as this fraction of the event time, both in the network's calibration and
+# in the false positive rate by which thresholds are selected. Otherwise a few seconds of background
+# would raise the threshold until uncertain events are dropped.
+VIDEO_NETWORK_BACKGROUND = 1 / 3
+
+
+class FoldVideoNetwork(NamedTuple):
+    """The video network of one fold. The graph is an array of bytes, the rest is metadata."""
+
+    graph: bytes  # ONNX, from inputs (steps, 24, 32, 8) to probabilities (steps, classes).
+    classes: Sequence[str]  # JSON; the classes of all annotated recordings.
+    held_out: Sequence[str]  # JSON; the recordings that it was not trained on.
+    has_timed_pairs: bool = False  # JSON; the setting `timed_pairs`. Release 0.7 lacks it.
+
+    def write(self, path: Path, stamp: Mapping[str, str]) -> None:
+        texts = {name: msgspec.json.encode(getattr(self, name)).decode() for name in _METADATA}
+        write_bytes(
+            path, packed({"graph": np.frombuffer(self.graph, np.uint8)}, {**stamp, **texts})
+        )
+
+    @classmethod
+    def read(cls, path: Path) -> Self:
+        with (
+            reading_artifact(path, "train_network", SafetensorError, KeyError),
+            safe_open(path, "numpy") as file,
+        ):
+            texts = {"has_timed_pairs": "false"} | file.metadata()
+            values = (msgspec.json.decode(texts[name]) for name in _METADATA)
+            return cls(file.get_tensor("graph").tobytes(), *values)
+
+
+_METADATA = FoldVideoNetwork._fields[1:]
+
+
+def with_out_of_fold(
+    recording: AnnotatedRecording, networks: Sequence[FoldVideoNetwork]
+) -> AnnotatedRecording:
+    """Add the probabilities of the network that held a recording out, which the fits below need."""
+    assert recording.video_inputs
+    if graphs := [one.graph for one in networks if recording.path in one.held_out]:
+        probabilities = recording.video_inputs.probabilities(graphs)
+    else:  # It has only answers to `motion ask`, and is never evaluated.
+        probabilities = np.zeros((len(recording.features), len(networks[0].classes)), np.float32)
+    return recording._replace(
+        features=next(with_probabilities([recording.features], probabilities))
+    )
+
+
+def combined(fitted: Fitted, networks: Sequence[FoldVideoNetwork]) -> EventDetector:
+    """Add the video network to a detector, unless cross-validation gives it no weight."""
+    detector, training, scores = fitted
+    scorer, video_scores = _scorer(training, networks)
+    min_gain = MIN_GAIN / np.sqrt(sum(len(one.events) for one in training.recordings))
+    weight, blend = best_blend(
+        training, scores, video_scores, WEIGHTS, min_gain, VIDEO_NETWORK_BACKGROUND
+    )
+    if not weight:
+        return detector
+    ignores_class = detector.rescorer is not None
+    smoothings, _ = best_smoothings(training, blend, ignores_class, VIDEO_NETWORK_BACKGROUND)
+    return replace(
+        detector,
+        scorers=[one.scaled(1 - weight) for one in detector.scorers],
+        temporal_network=detector.temporal_network and detector.temporal_network.scaled(1 - weight),
+        video_network=scorer._replace(detection_weight=weight, classification_weight=weight),
+        smoothings=smoothings,
+    )
+
+
+def alone(
+    recordings: Sequence[AnnotatedRecording], networks: Sequence[FoldVideoNetwork]
+) -> EventDetector:
+    """Return a detector with the video network as its only scorer."""
+    training = TrainingSet(recordings, seed=0)
+    scorer, scores = _scorer(training, networks)
+    return EventDetector(
+        training.classes,
+        training.tiers,
+        [],
+        best_smoothings(training, scores, min_background=VIDEO_NETWORK_BACKGROUND)[0],
+        step_settings=recordings[0].step_settings,
+        scenes=training_scenes([one.features for one in training.recordings]),
+        video_network=scorer,
+    )
+
+
+def _scorer(
+    training: TrainingSet, networks: Sequence[FoldVideoNetwork]
+) -> tuple[VideoScorer, dict[int, FloatArray]]:
+    """Return the scorer of the training's classes, and its scores of each recording."""
+    outputs = [networks[0].classes.index(name) for name in training.classes]
+    graphs = [one.graph for one in networks[-ENSEMBLE_SIZE:]]
+    scorer = VideoScorer(graphs, outputs, networks[0].has_timed_pairs)
+    return scorer, {
+        number: scorer.step_scores(one.features, np.arange(len(one.features)))
+        for number, one in enumerate(training.recordings)
+    }

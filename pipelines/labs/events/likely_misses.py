@@ -1,0 +1,42 @@
+"""Likely misses: intervals that scored well but were not detected, for a review to check."""
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from pipelines.io.arrays import FloatArray
+from pipelines.labs.annotations.timed_events import Event, with_length
+from pipelines.labs.events.decoding import DetectedEvent
+from pipelines.labs.events.detector import EventDetector
+from pipelines.labs.events.smoothing import steps_in
+
+# A candidate's steps score above this fraction of the detection threshold.
+THRESHOLD_FRACTION = 0.5
+MAX_MISSES = 50  # of an animal in a recording
+
+
+def find_likely_misses(
+    detector: EventDetector, scores: FloatArray, detected: Sequence[Event], subject: str
+) -> list[DetectedEvent]:
+    """Rank the candidates in step scores (T, K). Their `probability` is the raw peak score."""
+    step_seconds, misses = detector.step_settings.step_seconds, []
+    for tier, smoothing in zip(detector.tiers, detector.smoothings, strict=True):
+        labels, of_tier = [detector.classes[index] for index in tier], scores[:, tier]
+        threshold = smoothing.threshold
+        if smoothing.is_matched:
+            floors = THRESHOLD_FRACTION * np.array(smoothing.class_thresholds)
+            of_tier, threshold = of_tier * (of_tier > floors), min(smoothing.class_thresholds)
+        best = smoothing.evidence(of_tier).max(axis=1)
+        events = with_length(event for event in detected if event.label in labels)
+        is_detected = steps_in(events, len(best), step_seconds)
+        is_candidate = (best > THRESHOLD_FRACTION * threshold) & ~is_detected
+        edges = np.flatnonzero(np.diff(is_candidate, prepend=False, append=False))
+        for first, end in edges.reshape(-1, 2).tolist():
+            peak = first + int(best[first:end].argmax())
+            if is_detected[max(0, peak - 1) : peak + 2].any():  # only the flank of a detection
+                continue
+            label = labels[of_tier[first:end].mean(axis=0).argmax()]
+            steps = (peak + 0.5, peak + 0.5) if smoothing.gap else (first, end)  # point or state
+            times = round(steps[0] * step_seconds, 3), round(steps[1] * step_seconds, 3)
+            misses.append(DetectedEvent(*times, label, round(float(best[peak]), 3), subject))
+    return sorted(misses, key=lambda miss: -miss.probability)[:MAX_MISSES]

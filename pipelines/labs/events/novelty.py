@@ -1,0 +1,97 @@
+"""Novelty detection for recordings: are the scene, flicker or frame rate unlike those of training?
+
+A scene is described by its mean brightness on a coarse grid. Its novelty score is the distance to
+the nearest training recording, relative to such distances among the training recordings.
+
+Shapes: R recordings, C grid cells.
+"""
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+import numpy as np
+
+from pipelines.io.arrays import FloatArray
+from pipelines.io.errors import UnreadableVideoError
+from pipelines.labs.features.frame_pairs import GREY_SIZE
+from pipelines.labs.features.frame_rates import SAMPLE_SECONDS, rate_at
+from pipelines.labs.features.motion_volume import open_motion
+from pipelines.labs.features.step_features import StepFeatures, absent_steps, field_names
+
+# A scene is novel above this score.
+MAX_NOVELTY = 2.0
+# The usual distance among training recordings is this quantile, and at least this many grey levels.
+USUAL_QUANTILE, MIN_USUAL_DISTANCE = 0.9, 4.0
+# Flicker is novel above this multiple of the most in training, plus this many grey levels.
+FLICKER_FACTOR, FLICKER_LEVELS = 2.0, 1.0
+# The frame rate is measured in up to this many parts of a recording, each at least this long.
+MAX_RATE_SAMPLES, MIN_PART_SECONDS = 6, 10
+
+
+def mean_scene(blocks: Iterable[StepFeatures]) -> FloatArray | None:
+    """Return the mean brightness (C,) over the steps in which the animal is tracked, if any."""
+    sums, num_steps = [], 0
+    for block in blocks:
+        if "brightness" in field_names(block):
+            brightness = block["brightness"][~absent_steps(block)]
+            sums.append(brightness.sum(axis=0, dtype=np.float64))
+            num_steps += len(brightness)
+    return np.asarray(np.sum(sums, axis=0) / num_steps, np.float32) if num_steps else None
+
+
+def training_scenes(recordings: Sequence[StepFeatures]) -> FloatArray | None:
+    """Return the scenes (R, C) of training recordings; None if they have no brightness field."""
+    scenes = [scene for one in recordings if (scene := mean_scene([one])) is not None]
+    return np.stack(scenes) if scenes else None
+
+
+def novelty_score(scene: FloatArray, scenes: FloatArray) -> float:
+    """Compare a scene (C,) with the training `scenes` (R, C); about 1 or less is familiar."""
+
+    def distances(one: FloatArray) -> FloatArray:
+        return np.sort(np.sqrt(np.square(scenes - one).mean(axis=1)))
+
+    # A training scene's nearest neighbour is itself. A hundred of them suffice for the quantile.
+    nearest = [distances(one)[:2].max() for one in scenes[:: 1 + len(scenes) // 100]]
+    usual = max(float(np.quantile(nearest, USUAL_QUANTILE)), MIN_USUAL_DISTANCE)
+    return float(distances(scene)[0]) / usual
+
+
+def flicker(blocks: Iterable[StepFeatures]) -> float:
+    """Return the mean frame difference that three quarters of the image exceed, in grey levels.
+
+    Animals change only a part of the image. Flicker, noise and camera shake change all of it.
+    """
+    total, num_steps = 0.0, 0
+    for block in (block for block in blocks if "places" in field_names(block)):
+        differences = block["places"][~absent_steps(block)].astype(np.float32)
+        total += float(np.quantile(differences, 0.25, axis=1).sum())
+        num_steps += len(differences)
+    return total / max(num_steps, 1)
+
+
+def sampled_frame_rates(
+    video: Path, blocks: Iterable[StepFeatures], step_seconds: float
+) -> list[float]:
+    """Return the rate at which the step features see new frames, in equal parts of a recording.
+
+    Repeats can be recognised only while something moves, so each part is measured where its
+    brightness changes most steadily. Parts with less than half the highest activity are left out.
+    """
+    grids = (
+        one["brightness"].astype(np.float32) for one in blocks if "brightness" in field_names(one)
+    )
+    by_block = [abs(np.diff(grid, axis=0, prepend=grid[:1])).max(1) for grid in grids]
+    if not by_block:
+        return []
+    changes = np.concatenate(by_block)
+    sample_steps = min(round(SAMPLE_SECONDS / step_seconds), len(changes))
+    activity = np.convolve(np.sqrt(changes), np.ones(sample_steps), "valid")
+    num_parts = int(np.clip(len(changes) * step_seconds / MIN_PART_SECONDS, 1, MAX_RATE_SAMPLES))
+    parts = np.array_split(np.arange(len(activity)), num_parts)
+    peaks = np.array([steps[activity[steps].argmax()] for steps in parts])
+    starts = (step_seconds * peaks[activity[peaks] >= activity.max() / 2]).tolist()
+    with suppress(UnreadableVideoError), open_motion(video, GREY_SIZE, step_seconds) as subsampled:
+        return [min(rate_at(video, start), subsampled.fps) for start in starts]
+    return []

@@ -1,0 +1,152 @@
+"""Read and write `tested.parquet`, the result of an event detector's cross-validation."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from pipelines.io.parquet import read_rows, read_stamp, write_rows
+from pipelines.labs.annotations.intervals import merged
+from pipelines.labs.annotations.skipped import NONE_SKIPPED, Skipped
+from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.events.decoding import DetectedEvent
+from pipelines.labs.events.tested_recordings import Tested, pairs_of
+from pipelines.labs.observations.metrics import Agreement
+from pipelines.labs.observations.validation import Validation
+
+
+class _Row(NamedTuple):
+    """Annotated events in recordings, and the events detected in cross-validation.
+
+    Each recording is scored by a model that was not trained on it. Its rows are contiguous. The
+    stamp also has `track_use`, JSON that lists the track files and keypoints used and left out.
+    With the video network, `variants` has the scores and speed of the compared detectors.
+    `training_digests` has a sampled hash of each training recording, and `reviewed` lists those
+    whose events are corrected detections. `num_answers` counts the answers to `motion ask`.
+    """
+
+    path: str  # The recording, relative to the dataset's root or absolute.
+    group: str  # Recordings of one group are in the same fold.
+    # `recording` (its duration), `marked` (a marked interval), `true` (an annotation),
+    # `found` (a detection), `unobserved` (not observed for this class, or for any), `confirmed`
+    # (a segment answered yes) or `skipped` (the only row of a recording that can't be used).
+    kind: str
+    start: float  # Start in seconds from the first frame.
+    end: float  # End in seconds, exclusive.
+    label: str  # Class of the event, or why the recording was skipped.
+    subject: str  # The animal or person, if known.
+    probability: float  # Probability that a detection is correct; 1 in all other rows.
+
+
+def write_tested(
+    path: Path,
+    recordings: Iterable[Tested],
+    stamp: Mapping[str, str],
+    skipped: Skipped = NONE_SKIPPED,
+) -> None:
+    """Write a row per subject, marked interval, annotated event and detection."""
+    rows = []
+    for one in recordings:
+        who = one.path, one.group
+        rows += [_Row(*who, "recording", 0.0, one.seconds, "", name, 1.0) for name in one.subjects]
+        rows += [_Row(*who, "marked", *span, "", "", 1.0) for span in one.annotated]
+        rows += [_Row._make([*who, "true", *event, 1.0]) for event in one.true]
+        rows += [_Row._make([*who, "unobserved", *gap, 1.0]) for gap in one.unobserved]
+        rows += [_Row._make([*who, "confirmed", *event, 1.0]) for event in one.confirmed]
+        rows += [
+            _Row._make([*who, "found", *event.event, event.probability]) for event in one.found
+        ]
+    rows += [_Row(name, "", "skipped", 0, 0, why, "", 1) for name, why in skipped.items()]
+    write_rows(path, rows, _Row, stamp)
+
+
+def read_skipped_recordings(path: Path) -> Skipped:
+    rows = read_rows(path, _Row, "learn_events")
+    return {row.path: row.label for row in rows if row.kind == "skipped"}
+
+
+def read_tested(path: Path) -> list[Tested]:
+    rows_by_path = defaultdict(list)
+    for row in read_rows(path, _Row, "learn_events"):
+        if row.kind != "skipped":
+            rows_by_path[row.path].append(row)
+    tested = []
+    for name, rows in rows_by_path.items():
+        wholes, annotated, detected = (
+            [row for row in rows if row.kind == kind] for kind in ("recording", "marked", "found")
+        )
+        true, gaps, confirmed = (
+            [Event(row.start, row.end, row.label, row.subject) for row in rows if row.kind == kind]
+            for kind in ("true", "unobserved", "confirmed")
+        )
+        spans = merged((row.start, row.end) for row in annotated)
+        detected_events = [
+            DetectedEvent(row.start, row.end, row.label, row.probability, row.subject)
+            for row in detected
+        ]
+        seconds, group, subjects = wholes[0].end, wholes[0].group, [row.subject for row in wholes]
+        tested.append(
+            Tested(name, seconds, group, true, spans, detected_events, subjects, gaps, confirmed)
+        )
+    return tested
+
+
+class TrackUse(msgspec.Struct):
+    lines: Sequence[str] = ()  # which track files and keypoints were used and left out
+    landmarks: Sequence[str] = ()
+
+
+def read_track_use(tested: Path) -> TrackUse:
+    """Return the record in the metadata of `tested`; up to release 0.4 it is empty."""
+    return msgspec.json.decode(read_stamp(tested).get("track_use", "{}"), type=TrackUse)
+
+
+def read_reviewed(tested: Path) -> list[str]:
+    return msgspec.json.decode(read_stamp(tested).get("reviewed", "[]"), type=list[str])
+
+
+def read_num_answers(tested: Path) -> int | None:
+    """Return the number of answers trained on. Legacy (0.12): None, and they were scored too."""
+    text = read_stamp(tested).get("num_answers")
+    return None if text is None else int(text)
+
+
+def read_validation(tested: Path) -> Validation:
+    """Leave out the reviewed recordings, whose events are not independent of a model."""
+    reviewed = read_reviewed(tested)
+    pairs = [pair for pair in pairs_of(read_tested(tested)) if pair.video not in reviewed]
+    digests = msgspec.json.decode(read_stamp(tested).get("training_digests", "[]"), type=list[str])
+    return Validation(pairs, digests)
+
+
+class Variant(NamedTuple):
+    """A detector's row in the comparison of a training with the video network."""
+
+    name: str
+    agreement: Agreement
+    minutes_per_hour: float  # CPU time of a search
+    video_network_weight: float
+
+
+def read_variants(tested: Path) -> list[Variant]:
+    return msgspec.json.decode(read_stamp(tested).get("variants", "[]"), type=list[Variant])
+
+
+def encode_records(
+    track_use: TrackUse,
+    variants: Sequence[Variant],
+    training_digests: Sequence[str],
+    reviewed: Sequence[str],
+    num_answers: int = 0,
+) -> dict[str, str]:
+    """Return the entries that a training adds to the file's stamp."""
+    records = {
+        "track_use": track_use,
+        "variants": variants,
+        "training_digests": training_digests,
+        "reviewed": reviewed,
+        "num_answers": num_answers,
+    }
+    return {key: msgspec.json.encode(record).decode() for key, record in records.items()}

@@ -1,0 +1,94 @@
+"""The recordings that a detector is trained on, and their cross-validation folds."""
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from sklearn.model_selection import GroupKFold
+
+from pipelines.io.arrays import BoolArray, FloatArray
+from pipelines.labs.annotations import intervals
+from pipelines.labs.annotations.timed_events import Event, with_length
+from pipelines.labs.events import smoothing, streaming
+from pipelines.labs.events.video_scorer import VideoInputs
+from pipelines.labs.features.step_features import StepFeatures
+from pipelines.labs.features.step_settings import StepSettings
+
+
+class AnnotatedRecording(NamedTuple):
+    """The features and annotations of a recording, or of one tracked animal in it."""
+
+    features: StepFeatures
+    group: str  # recordings of one group stay in the same fold
+    events: Sequence[Event]
+    annotated: Sequence[intervals.Span]  # marked intervals
+    volume_of: streaming.VolumeReader | None = None  # computes the motion volume of an interval
+    volumes: Callable[[], Sequence[FloatArray | None]] = tuple  # returns those of the events
+    denied: Sequence[Event] = ()  # negative examples: intervals answered "no" in `motion ask`
+    # Whether the only labels are `motion ask` answers; such data is trained on but not evaluated.
+    is_sampled: bool = False
+    path: str = ""  # the recording's path, shared by all animals tracked in it
+    observed: Sequence[intervals.Span] | None = None  # observed intervals; None if all was observed
+    step_settings: StepSettings = StepSettings()  # the same for all recordings of a detector
+    unobserved: intervals.Unobserved = intervals.ALL_OBSERVED  # by class, overrides `annotated`
+    video_inputs: VideoInputs | None = None
+    noisy_copies: Sequence[StepFeatures] = ()  # of `features`, see `noise_augmentation`
+
+    @property
+    def seconds(self) -> float:
+        return len(self.features) * self.step_settings.step_seconds
+
+    def unobserved_steps(self, classes: Sequence[str]) -> BoolArray:
+        step_seconds = self.step_settings.step_seconds
+        return smoothing.unobserved_steps(
+            self.unobserved, classes, len(self.features), step_seconds
+        )
+
+
+def with_points(recordings: Sequence[AnnotatedRecording]) -> list[AnnotatedRecording]:
+    """Convert each class to only point events or only states, whichever is the majority."""
+    every = [event for one in recordings for event in one.events]
+    num_points = Counter(event.label for event in every if event.end == event.start)
+    counts = Counter(event.label for event in every)
+
+    def alike(event: Event) -> Event:
+        if 2 * num_points[event.label] <= counts[event.label]:
+            return with_length([event])[0]
+        middle = (event.start + event.end) / 2
+        return event._replace(start=middle, end=middle)
+
+    return [
+        one._replace(events=[*map(alike, one.events)], denied=with_length(one.denied))
+        for one in recordings
+    ]
+
+
+def with_annotated_intervals(recordings: Sequence[AnnotatedRecording]) -> list[AnnotatedRecording]:
+    """Drop unannotated recordings; without marked intervals, use all observed time.
+
+    Some events may then be mislabelled as background, but true background dominates. Excluding
+    high-scoring background steps did not help in a test with 40 % of the annotations missing.
+    """
+    return [
+        one
+        if one.annotated or one.is_sampled
+        else one._replace(annotated=[(0.0, one.seconds)] if one.observed is None else one.observed)
+        for one in recordings
+        if one.events or one.annotated or one.denied
+    ]
+
+
+def held_out_folds(recordings: Sequence[AnnotatedRecording], max_folds: int) -> list[list[int]]:
+    """Return the recording indices of each cross-validation fold; [] if there can't be two.
+
+    Groups, such as animals, are not split. If only one group has events, folds are formed by
+    recording instead.
+    """
+    groups = [one.group for one in recordings]
+    if len({one.group for one in recordings if one.events and not one.is_sampled}) < 2:
+        groups = [one.path or str(number) for number, one in enumerate(recordings)]
+    testing = [group for group, one in zip(groups, recordings, strict=True) if not one.is_sampled]
+    num_folds = min(max_folds, len({*testing}))
+    folds = GroupKFold(num_folds).split(testing, groups=testing) if num_folds > 1 else ()
+    held_groups = ({testing[index] for index in held} for _, held in folds)
+    return [[n for n, group in enumerate(groups) if group in held] for held in held_groups]

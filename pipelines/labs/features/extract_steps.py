@@ -1,0 +1,121 @@
+"""Command: extract the per-step features of a recording, or of one part of a long recording."""
+
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+
+from pipelines.io.command import Arguments, Output, log, run
+from pipelines.io.errors import DatasetError, UnreadableVideoError
+from pipelines.io.progress import Progress
+from pipelines.labs.features.appearance import ImageEncoder, read_encoder
+from pipelines.labs.features.step_features import StepFeatures, read_step_features
+from pipelines.labs.features.step_source import StepSource
+from pipelines.labs.features.step_store import Digests, is_worth_retrying, problem_of, write_part
+from pipelines.labs.features.video_network_inputs import read_video_inputs
+from pipelines.labs.tracks.crops import TrackCrop, by_subject, read_crops
+from pipelines.models.dinov2 import Dinov2
+
+# The only version of the per-step features: training, `motion find` and `motion ask` all use it.
+RESULTS_VERSION = 1
+
+
+class ExtractSteps(Arguments, kw_only=True):
+    source: StepSource
+    shard: str  # the part, such as 0001-of-0004
+    encoder: Path | None = None  # output of `fetch_encoder`; without it, no appearance features
+    out: Output
+    threads: int = 1
+
+
+def main(args: ExtractSteps) -> None:
+    extractor = Extractor(read_encoder(args.encoder) if args.encoder else None)
+    seconds = round(args.source.seconds_of(args.shard))
+    with Progress(Path(args.source.video).name, seconds, "seconds") as progress:
+        try:
+            problem = extractor.extract(args, progress.reach)
+        except DatasetError as error:
+            problem = extractor.write_problem(args, f"unusable tracks: {error}")
+        progress.reach(seconds)
+    if problem:
+        log.warning("skipped, %s", problem)
+
+
+class Extractor:
+    """Writes parts of recordings with one encoder."""
+
+    def __init__(self, encoder: ImageEncoder | None) -> None:
+        self._encoder = encoder
+        self._network = Dinov2(encoder.weights, encoder.num_heads) if encoder else None
+
+    def extract(self, args: ExtractSteps, reached: Callable[[float], object]) -> str:
+        """Write a part; return why the recording is unreadable, which the part records, or "".
+
+        `reached` receives the position in seconds from the start of the part.
+
+        Raises:
+            DatasetError: If the tracks can't be used.
+        """
+        source, stamp = args.source, args.stamp()
+        digests, (start, stop) = Digests.of(source, self._encoder), source.steps_of(args.shard)
+        try:
+            crops = crops_of(source)
+            blocks = self.blocks(
+                source,
+                crops,
+                start,
+                stop,
+                args.threads,
+                lambda seconds: reached(seconds - start * source.steps.step_seconds),
+            )
+            write_part(args.out, [*by_subject(crops)], blocks, digests, stamp)
+        except UnreadableVideoError as error:
+            return self.write_problem(args, str(error))
+        return ""
+
+    def blocks(
+        self,
+        source: StepSource,
+        crops: Sequence[TrackCrop],
+        start: int,
+        stop: int | None,
+        num_threads: int = 1,
+        reached: Callable[[float], object] = float,
+    ) -> Iterator[StepFeatures]:
+        """Compute the features of some steps; see `read_step_features`."""
+        video, steps = Path(source.video), source.steps
+        if steps.is_for_network:
+            return read_video_inputs(video, steps, crops, reached, start, stop)
+        # Models in float32 keep their exact answers.
+        ignores_noise = source.looks_precision == "int8"
+        return read_step_features(
+            video, steps, crops, self._network, num_threads, reached, start, stop, ignores_noise
+        )
+
+    def write_problem(self, args: ExtractSteps, problem: str) -> str:
+        """Write a part that only says why its recording is skipped, and return that text."""
+        # A file name that is not valid Unicode can't be stored as it is.
+        problem = problem.encode(errors="replace").decode()
+        # `motion find` tries again each time. Replacing the part would repeat the training.
+        if not problem_of(args.out) or is_worth_retrying(args.out, args.source):
+            digests, video = Digests.of(args.source, self._encoder), Path(args.source.video)
+            write_part(args.out, [""], [], digests, args.stamp(), problem, video)
+        return problem
+
+
+def crops_of(source: StepSource) -> list[TrackCrop]:
+    """Return the crops of all tracked animals, so that features don't depend on annotations."""
+    if not source.tracks:
+        return []
+    paths, steps = (Path(source.tracks), Path(source.video)), source.steps
+    return read_crops(
+        *paths,
+        source.crop_mode,
+        None,
+        steps.keypoints,
+        steps.landmarks,
+        steps.drops_stray_points,
+        steps.drops_stray_runs,
+    )
+
+
+if __name__ == "__main__":
+    run(main, ExtractSteps)

@@ -1,0 +1,85 @@
+"""Choose the keypoints that a model is trained on, and record why the others are left out."""
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from pipelines.io.errors import listed
+from pipelines.labs.features.keypoint_features import MAX_KEYPOINTS, select_keypoints
+from pipelines.labs.tracks.keypoint_survey import MIN_VISIBILITY, Survey, survey_keypoints
+from pipelines.labs.tracks.keypoints import NO_KEYPOINTS, Skeleton
+
+if TYPE_CHECKING:
+    from pipelines.data.own.recordings import Recording
+
+
+class KeypointChoice(NamedTuple):
+    keypoints: Skeleton = NO_KEYPOINTS
+    landmarks: tuple[str, ...] = ()  # static keypoints, which don't count as part of an animal
+    left_out: Mapping[str, str] = {}  # keypoint -> reason
+    surveys: Mapping[str, Survey] = {}  # by recording
+    visibility: Mapping[str, Mapping[str, float]] = {}  # by recording and keypoint
+
+
+def choose_keypoints(root: Path, recordings: Sequence["Recording"]) -> KeypointChoice:
+    """Choose the body parts that are seen in all recordings, in the order of the first file."""
+    tracks = {one.path: one.tracks for one in recordings if one.tracks}
+    if not tracks or len(tracks) < len(recordings):
+        return KeypointChoice()
+    surveys = {
+        path: survey_keypoints(root / tracked.path, root / path)
+        for path, tracked in sorted(tracks.items())
+    }
+    skeletons = {path: survey.header.skeleton for path, survey in surveys.items()}
+    # By majority, because a tracker may also lock a body part onto one spot in some recording.
+    votes = Counter[str]()
+    for survey in surveys.values():
+        votes.update(
+            {name: 1 if is_static else -1 for name, is_static in survey.static_keypoints().items()}
+        )
+    landmarks = sorted(name for name, balance in votes.items() if balance > 0)
+    visibility = {
+        path: pooled_visibility(survey.visibility(landmarks), tracks[path].subjects)
+        for path, survey in surveys.items()
+    }
+
+    def reason(name: str) -> str:
+        if name in landmarks:
+            return "static while the animal moves, so part of the arena"
+        faults: dict[str, Callable[[str], bool]] = {
+            "not listed": lambda path: name not in skeletons[path].names,
+            "hardly ever detected": lambda path: visibility[path].get(name, 1) < MIN_VISIBILITY,
+        }
+        for fault, applies in faults.items():
+            if files := [tracks[path].path for path in surveys if applies(path)]:
+                return (
+                    f"{fault} in {'all files' if len(files) == len(surveys) else listed(files, 3)}"
+                )
+        return ""
+
+    reasons = {name: reason(name) for skeleton in skeletons.values() for name in skeleton.names}
+    usable = tuple(name for name, reason in reasons.items() if not reason)
+    num_axes = min(skeleton.num_axes for skeleton in skeletons.values())
+    keypoints = select_keypoints(Skeleton(usable, num_axes)) if usable else NO_KEYPOINTS
+    left_out = {
+        name: reason or f"the limit is {MAX_KEYPOINTS}"
+        for name, reason in reasons.items()
+        if name not in keypoints.names
+    }
+    for survey in surveys.values():
+        unique = survey.header.unique_bodyparts
+        left_out |= dict.fromkeys(unique, "DeepLabCut's unique body parts belong to no animal")
+    return KeypointChoice(keypoints, tuple(landmarks), left_out, surveys, visibility)
+
+
+def pooled_visibility(
+    by_animal: Mapping[str, Mapping[str, float]], subjects: Sequence[str]
+) -> dict[str, float]:
+    """Return each keypoint's lowest visibility among `subjects`; without any, the highest of all.
+
+    One crop around all animals has a keypoint's features if any of them shows it.
+    """
+    shares = [by_animal[name] for name in subjects or by_animal if name in by_animal]
+    pool = min if subjects else max
+    return {name: pool(one[name] for one in shares) for name in (shares[0] if shares else ())}

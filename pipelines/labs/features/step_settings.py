@@ -1,0 +1,108 @@
+"""The settings that determine the per-step features of a recording.
+
+They are chosen for a dataset before its features are computed, and stored in the trained model.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from pipelines.io.errors import DatasetError, UnreadableVideoError, listed
+from pipelines.labs.features.keypoint_choice import KeypointChoice, choose_keypoints
+from pipelines.labs.tracks.keypoints import NO_KEYPOINTS, Skeleton, has_only_stray_points
+from pipelines.labs.tracks.stray_points import read_sample_seconds
+from pipelines.video.tracker_names import is_track_file
+
+if TYPE_CHECKING:
+    from pipelines.data.own.recordings import Recording
+
+STEP_SECONDS, SHORT_STEP_SECONDS = 0.2, 0.1
+# The short step is used if a quarter of the annotated states span fewer steps than this.
+MIN_BOUT_STEPS = 3
+# A behaviour hides keypoints if this share of its annotated frames has too few for a pose.
+MIN_HIDDEN_SHARE = 0.05
+
+
+class StepSettings(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    """The defaults are the settings of models from releases 0.2 and 0.3."""
+
+    step_seconds: float = STEP_SECONDS  # length of a time step
+    keypoints: Skeleton = NO_KEYPOINTS  # pass them to `read_crops`
+    landmarks: tuple[str, ...] = ()  # keypoints of the arena, which are left out of the crops
+    completes_poses: bool = False  # see `keypoint_features`; False in models of release 0.4
+    uses_video: bool = True  # False for a model of keypoints alone
+    is_for_network: bool = False  # `video_network_inputs` instead of `step_features`
+    has_timed_pairs: bool = False  # of `video_network_inputs`; see the setting `timed_pairs`
+    drops_stray_points: bool = False  # legacy (0.11): from 1 s on, also without a warning
+    drops_stray_runs: bool = False  # see `stray_points`
+
+
+def choose_step_settings(root: Path, recordings: Sequence["Recording"]) -> StepSettings:
+    """Choose the settings for a dataset. Only videos that are annotated in frames are opened."""
+    choice = choose_keypoints(root, recordings)
+    keypoints, landmarks, left_out, *_ = choice
+    durations = [seconds for recording in recordings for seconds in _durations(root, recording)]
+    uses_video = not any(is_track_file(recording.path) for recording in recordings)
+    if not uses_video and not keypoints.names:
+        raise DatasetError(
+            "expected keypoints that all annotated recordings have, since there are no videos; "
+            f"found none: {listed([f'{name} ({why})' for name, why in left_out.items()], 6)}. Use "
+            "the same names in all track files"
+        )
+    step_seconds, completes_poses = choose_step_seconds(durations), len(keypoints.names) > 1
+    # With video, the frames show whether the animal is there, and new features would be expensive.
+    return StepSettings(
+        step_seconds,
+        keypoints,
+        landmarks,
+        completes_poses,
+        uses_video,
+        drops_stray_runs=not uses_video and not _hides_keypoints(root, recordings, choice),
+    )
+
+
+def _hides_keypoints(root: Path, recordings: Sequence["Recording"], choice: KeypointChoice) -> bool:
+    """Return whether the poses of some behaviour look like stray points, as in a head dip."""
+    num_hidden, num_annotated = Counter[str](), Counter[str]()
+    for recording in recordings:
+        survey = choice.surveys[recording.path]
+        is_stray = has_only_stray_points(survey.of(choice.keypoints.names))
+        sample_length: float = survey.sample_frames
+        if not recording.counts_frames:
+            sample_length = read_sample_seconds(survey, root / recording.path)
+        if not sample_length:
+            continue
+        for start, end, label, subject in recording.events:
+            first = round(start / sample_length)
+            in_bout = is_stray[:, first : max(first + 1, round(end / sample_length))]
+            if subject in survey.header.subjects:
+                in_bout = in_bout[survey.header.subjects.index(subject)]
+            num_hidden[label] += int(in_bout.sum())
+            num_annotated[label] += in_bout.size
+    return any(num_hidden[label] > MIN_HIDDEN_SHARE * num_annotated[label] for label in num_hidden)
+
+
+def _durations(root: Path, recording: "Recording") -> list[float]:
+    """Return the durations of a recording's events in seconds, by the frame rate in its header."""
+    from pipelines.labs.tracks.recording_times import recording_length  # slow to load
+
+    fps = 1.0
+    if recording.counts_frames:
+        try:
+            _, fps = recording_length(root / recording.path, is_header_only=True)
+        except (DatasetError, UnreadableVideoError):
+            return []  # It is skipped in training.
+    return [(event.end - event.start) / fps for event in recording.events]
+
+
+def choose_step_seconds(durations: Iterable[float]) -> float:
+    """Choose the time step from the annotated durations in seconds; point events don't count.
+
+    >>> choose_step_seconds([0.3, 0.5, 2, 4]), choose_step_seconds([0, 0, 0, 2, 4])
+    (0.1, 0.2)
+    """
+    is_short = [seconds < MIN_BOUT_STEPS * STEP_SECONDS for seconds in durations if seconds > 0]
+    return SHORT_STEP_SECONDS if 4 * sum(is_short) > len(is_short) else STEP_SECONDS

@@ -1,0 +1,174 @@
+"""The inputs of a recording's per-step features, and where the features are stored.
+
+Planning and `motion find` both derive the folder from a `StepSource`, and so share their features.
+"""
+
+import json
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Self
+
+import msgspec
+
+from pipelines.data.own.recording_tracks import own_tracks_digest
+from pipelines.io.errors import DatasetError, UnreadableVideoError, raise_machine_error
+from pipelines.io.file_identity import digest_of, sampled_digest
+from pipelines.io.provenance import results_version
+from pipelines.labs.features.keypoint_features import MAX_KEYPOINTS
+from pipelines.labs.features.step_settings import StepSettings
+from pipelines.labs.tracks.keypoint_survey import survey_keypoints
+from pipelines.labs.tracks.track_reading import read_tracks
+from pipelines.labs.tracks.tracks import CropMode
+from pipelines.models.encoder_files import local_digests
+from pipelines.settings.values import LooksPrecision
+from pipelines.video.frame_folders import fingerprint
+from pipelines.video.tracker_names import is_track_file
+
+COMMAND = "extract_steps"
+FOLDER = "step_features"  # in results/
+# A long recording is split into parts of this length; the last has 0.5 to 1.5 times as much.
+PART_SECONDS = 900
+# This limit guards against absurd durations in a file's header.
+MAX_PARTS = 100
+
+
+class StepSource(msgspec.Struct, frozen=True):
+    """A recording, and everything else that determines its features."""
+
+    video: str  # path, which is not hashed
+    content: str  # digest of the video and its tracks
+    steps: StepSettings
+    seconds: float = 0.0  # duration according to the header; 0 if unknown
+    fps: float = 0.0
+    num_parts: int = 1
+    tracks: str = ""  # path, which is not hashed; "" for the whole frame
+    crop_mode: CropMode = "whole"
+    encoder: str = ""  # folder or hub name of the appearance encoder; "" for none
+    encoder_files: tuple[str, ...] = ()  # digests of a local encoder
+    looks_precision: LooksPrecision = "float32"
+
+    @classmethod
+    def of(cls, video: Path, tracks: Path | None, crop_mode: CropMode, steps: StepSettings) -> Self:
+        """Describe a recording from its header and samples of its bytes, without an encoder."""
+        from pipelines.labs.tracks.recording_times import recording_length  # slow to load
+        from pipelines.video.container import VideoContainer
+
+        seconds, fps, num_parts, content = 0.0, 0.0, 1, video_digest(video)
+        # The job records why a recording is unreadable.
+        if is_track_file(video):
+            if steps.uses_video:
+                raise DatasetError(
+                    "the model was trained with videos: expected one, found only tracks. Search "
+                    "the video, or train a model on a folder of track files alone"
+                )
+            with suppress(DatasetError):
+                seconds, fps = recording_length(video)
+            content += f" at {fps}"
+        else:
+            with (
+                suppress(UnreadableVideoError),
+                closing(VideoContainer(video, is_header_only=True)) as file,
+            ):
+                seconds, fps = file.num_declared / file.fps, file.fps
+                if file.can_skip_frames and steps.uses_video:
+                    num_parts = min(max(1, round(seconds / PART_SECONDS)), MAX_PARTS)
+        if tracks:
+            # A track file can cover several videos, which it identifies by name.
+            content += f" {video.stem} {own_tracks_digest(tracks, video)}"
+            steps = _for_tracks(steps, tracks, video)
+        tracks_path = tracks.as_posix() if tracks else ""
+        return cls(
+            video.as_posix(), content, steps, seconds, fps, num_parts, tracks_path, crop_mode
+        )
+
+    def for_video_network(self, has_timed_pairs: bool) -> Self:
+        """Return the source of the video network's inputs, for the same steps and crops."""
+        steps = msgspec.structs.replace(
+            self.steps, is_for_network=True, has_timed_pairs=has_timed_pairs
+        )
+        return msgspec.structs.replace(self.with_encoder(""), steps=steps)
+
+    def with_encoder(self, encoder: str, precision: LooksPrecision = "float32") -> Self:
+        if self.steps.is_for_network:
+            return self
+        files = tuple(local_digests(encoder)) if encoder else ()
+        return msgspec.structs.replace(
+            self, encoder=encoder, encoder_files=files, looks_precision=precision
+        )
+
+    @property
+    def address(self) -> str:
+        """The content hash."""
+        # A new field of the settings keeps all hashes while it has its default value.
+        values, defaults = map(msgspec.structs.asdict, (self.steps, StepSettings()))
+        steps = {name: value for name, value in sorted(values.items()) if value != defaults[name]}
+        hashed = [results_version(COMMAND), self.content, steps, self.crop_mode]
+        hashed += [self.encoder, self.encoder_files]
+        if self.looks_precision != "float32":
+            hashed.append(self.looks_precision)
+        return digest_of(msgspec.json.encode(hashed))[:12]
+
+    @property
+    def shards(self) -> list[str]:
+        return [f"{index:04d}-of-{self.num_parts:04d}" for index in range(self.num_parts)]
+
+    def part_path(self, results: Path, shard: str) -> Path:
+        return results / FOLDER / self.address / f"part-{shard}.h5"
+
+    def steps_of(self, shard: str) -> tuple[int, int | None]:
+        """Return the first step of a part, and that of the next part if there is one."""
+        index, count = map(int, shard.split("-of-"))
+        size = round(PART_SECONDS / self.steps.step_seconds)
+        return index * size, None if index + 1 == count else (index + 1) * size
+
+    def seconds_of(self, shard: str) -> float:
+        start, stop = self.steps_of(shard)
+        end = self.seconds if stop is None else stop * self.steps.step_seconds
+        return max(0.0, end - start * self.steps.step_seconds)
+
+    def settings_text(self) -> str:
+        """Return the folder's settings.json, in the format of `pipelines.plan.stage`."""
+        settings = {"source": msgspec.to_builtins(self)}
+        described = {"version": results_version(COMMAND), "made_from": {}, "settings": settings}
+        return json.dumps(described, indent=1, sort_keys=True)
+
+
+class _Settings(msgspec.Struct):
+    settings: dict[str, StepSource]
+
+
+def read_source(folder: Path) -> StepSource:
+    """Read what `settings_text` wrote to a folder of features."""
+    text = (folder / "settings.json").read_bytes()
+    return msgspec.convert(json.loads(text), _Settings).settings["source"]
+
+
+def _for_tracks(steps: StepSettings, tracks: Path, video: Path) -> StepSettings:
+    """Adapt settings to a track file: add its own landmarks, and drop keypoints if it lacks any.
+
+    Callers check the keypoints that their model needs.
+    """
+    try:
+        if not steps.keypoints.names:
+            return steps
+        names = read_tracks(tracks, video, max_rows=1, keypoints=steps.keypoints).skeleton.names
+    except DatasetError:
+        return msgspec.structs.replace(steps, keypoints=StepSettings().keypoints)
+    extra = sorted({*names} - {*steps.keypoints.names, *steps.landmarks})
+    # A large skeleton always has extra keypoints, which are not worth reading the whole file for.
+    if extra and steps.completes_poses and len(steps.keypoints.names) < MAX_KEYPOINTS:
+        with suppress(DatasetError):  # The extraction reports it.
+            static = filter(survey_keypoints(tracks, video).static_keypoints().get, extra)
+            return msgspec.structs.replace(steps, landmarks=(*steps.landmarks, *static))
+    return steps
+
+
+def video_digest(video: Path) -> str:
+    try:
+        if video.is_dir():
+            return fingerprint(video)
+        if video.is_file():
+            return sampled_digest(video)
+    except OSError as error:
+        raise_machine_error(error, video)
+    return f"missing {video.as_posix()}"

@@ -1,0 +1,114 @@
+"""Describe the track files and keypoints that a training uses and leaves out."""
+
+from collections.abc import Collection, Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from pipelines.data.own.recording_tracks import why_unusable
+from pipelines.io.errors import listed
+from pipelines.labs.annotations.frame_columns import MAX_LISTED_COLUMNS
+from pipelines.labs.features.keypoint_choice import KeypointChoice, choose_keypoints
+from pipelines.labs.features.step_settings import StepSettings
+from pipelines.labs.features.track_review import (
+    LOW_VISIBILITY,
+    describe_false_poses,
+    describe_stuck,
+)
+from pipelines.labs.tracks.track_files import (
+    find_track_files,
+    recordings_below,
+    tracks_without_video,
+)
+from pipelines.labs.tracks.tracks import MAX_LOST
+from pipelines.labs.tracks.unused_files import by_reason, describe_unused, unused_track_files
+
+# isort: split
+# Legacy (0.11): these were defined here.
+from pipelines.labs.features.track_review import (  # noqa: F401
+    MAX_DISTORTION,
+    MIN_NEW_SIDE,
+    MIN_TRAINING_SIDE,
+    TrackReview,
+    TrainingTracks,
+    review_tracks,
+    training_tracks,
+)
+from pipelines.labs.tracks.stray_points import MIN_FAULT_SAMPLES, MIN_FAULT_SECONDS  # noqa: F401
+
+if TYPE_CHECKING:
+    from pipelines.data.own.recordings import Recording
+
+
+def describe_track_use(
+    root: Path,
+    recordings: Sequence["Recording"],
+    steps: StepSettings,
+    most: int = 1000,
+    skipped: Collection[str] = (),
+) -> list[str]:
+    """Return what training uses and leaves out, with at most `most` files in a list.
+
+    `recordings` are the annotated ones, and `skipped` the paths of those that turned out unusable.
+    """
+    used = [one.tracks.path for one in recordings if one.tracks and one.path not in skipped]
+    videos = [root / one.path for one in recordings]
+    others = recordings_below(root) if steps.uses_video else tracks_without_video(root)
+    videos = [*dict.fromkeys([*videos, *others])]
+    unused, files = unused_track_files(root, videos), find_track_files(videos)
+    reason = "" if used else why_unusable([root / one.path for one in recordings], files)
+    used_files, skipped_videos = ({root / path for path in paths} for paths in (used, skipped))
+    for video, file in files.items():
+        if file not in used_files:
+            usual = "was skipped" if video in skipped_videos else "has no annotations"
+            unused[file] = reason or why_unusable([video], files) or f"the recording {usual}"
+    lines = [f"Track files used: {listed([*dict.fromkeys(used)], most)}"] if used else []
+    keypoints = _keypoint_lines(root, recordings, steps, most) if used else ()
+    if not steps.uses_video:
+        lines.append("There are no videos, so the model uses only the keypoints")
+    return [*lines, *describe_unused(root, unused, most), *keypoints]
+
+
+def _keypoint_lines(
+    root: Path, recordings: Sequence["Recording"], steps: StepSettings, most: int
+) -> Iterator[str]:
+    choice, names = choose_keypoints(root, recordings), steps.keypoints.names
+    if names or choice.left_out:
+        yield f"Keypoints used: {', '.join(names) or 'none'}"
+    yield from _ignored_columns(choice, max(most, MAX_LISTED_COLUMNS))
+    if (choice.keypoints, choice.landmarks) != (steps.keypoints, steps.landmarks):
+        yield "An earlier release chose the keypoints. `motion train --force` applies the following"
+    for reason, left_out in by_reason(choice.left_out.items()).items():
+        yield f"Keypoints left out: {listed(left_out, 30)} ({reason})"
+    lowest = {
+        name: min((shares.get(name, 1.0), path) for path, shares in choice.visibility.items())
+        for name in choice.keypoints.names
+    }
+    if rare := [
+        f"{name} (detected in {100 * share:.0f} % of {path})"
+        for name, (share, path) in lowest.items()
+        if share < LOW_VISIBILITY
+    ]:
+        yield f"Keypoints that are often missing, and imputed: {', '.join(rare)}"
+    for path, survey in choice.surveys.items():
+        if stuck := [*filter(survey.static_keypoints().get, choice.keypoints.names)]:
+            yield f"{path}: {describe_stuck(stuck)}"
+        yield from (f"{path}: {text}" for text in describe_false_poses(survey, root / path, steps))
+    if lost := [*_lost_animals(choice)]:
+        yield f"Animals that are often missing from the tracks: {listed(lost, most)}"
+    units = ((path, one.header.alignment.unit) for path, one in choice.surveys.items())
+    for unit, paths in by_reason(units).items():
+        if unit and steps.uses_video:
+            yield f"Tracks in {unit} give keypoints but no crops: {listed(paths, most)}"
+
+
+def _ignored_columns(choice: KeypointChoice, most: int) -> Iterator[str]:
+    if names := [name for one in choice.surveys.values() for name in one.header.ignored_columns]:
+        yield f"Columns ignored as tracks: {listed([*dict.fromkeys(names)], most)}"
+
+
+def _lost_animals(choice: KeypointChoice) -> Iterator[str]:
+    for path, survey in choice.surveys.items():
+        frames = survey.is_present(choice.landmarks)
+        for subject, is_present in zip(survey.header.subjects, frames, strict=True):
+            if is_present.size and (share := 1 - is_present.mean()) > MAX_LOST:
+                yield f"{subject or 'the animal'} in {int(100 * share)} % of the frames of {path}"

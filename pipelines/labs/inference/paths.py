@@ -1,0 +1,163 @@
+"""Resolve and check the paths of models and videos, without slow imports."""
+
+import glob
+import logging
+import os
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Literal
+
+from pipelines.io.errors import ConfigError, listed
+from pipelines.io.system import IS_WINDOWS, slashed
+
+log = logging.getLogger(__name__)
+
+MODEL_CONFIG = "config.json"  # identifies a model folder
+# When a track file without video counts as a recording; "instead" is in a folder without videos.
+TracksAlone = Literal["never", "instead", "also"]
+
+
+def predictions_of(run: Path) -> Path:
+    """Return the test predictions of the run in results/evaluation/NAME/METHOD/SPLIT/SEED.
+
+    If NAME is the training stage's content hash, search the test stages that depend on that hash.
+    """
+    folder = run.absolute()
+    if not (run / "test.parquet").exists() and "evaluation" in folder.parts[-5:-4]:
+        stages, rest = folder.parents[3], Path(*folder.parts[-3:])
+        for tested in sorted(stages.glob(f"*/{rest}/test.parquet")):
+            with suppress(FileNotFoundError):
+                if folder.parts[-4] in (tested.parents[3] / "settings.json").read_text("utf-8"):
+                    return tested
+    return run / "test.parquet"
+
+
+def network_without_test(path: Path) -> Path | None:
+    """Return the `model.pt` at a path or in it, if it can only embed, as that of a pretraining."""
+    file = path / "model.pt" if path.is_dir() else path
+    if file.suffix == ".pt" and file.is_file() and not predictions_of(file.parent).is_file():
+        return file
+    return None
+
+
+def is_published_encoder(name: str) -> bool:
+    """Return whether this is an encoder's folder or hub name, unlike a typo in results/my_model."""
+    from pipelines.models.encoder_files import LICENCES, NAME_PATTERN
+
+    name = slashed(name)
+    if (config := Path(name, MODEL_CONFIG)).is_file():
+        content = config.read_bytes()
+        return b'"model_type"' in content and b'"weights_sha256"' not in content
+    is_name = re.fullmatch(NAME_PATTERN, name) and not Path(Path(name).parts[0]).exists()
+    return bool(is_name) and any(family in name.lower() for family in LICENCES)
+
+
+def only_embeds(name: str) -> bool:
+    return bool(network_without_test(Path(name))) or is_published_encoder(name)
+
+
+def check_model(path: Path) -> None:
+    """Raise a ConfigError that lists nearby models if `path` is not a model."""
+    folder = path if path.is_dir() else path.parent
+    is_run = path.exists() and predictions_of(folder).is_file()
+    if is_published_encoder(str(path)):
+        raise ConfigError(
+            f"{path}: expected a model, found a published encoder. Use it with `motion embed` or "
+            "`motion search`, or create a model with `motion train`"
+        )
+    if is_run or (path / MODEL_CONFIG).is_file():
+        return
+    if (folder / MODEL_CONFIG).is_file() and path.is_file():
+        raise ConfigError(f"{path}: expected a model, found one of its files; use {folder}")
+    if network_without_test(path):
+        raise ConfigError(
+            f"{path}: expected a model, found a network without a tested classifier. Use it with "
+            "`motion embed`, `motion search` or `motion export --format pt2`, or create a model "
+            "with `motion train`"
+        )
+    nearby = [
+        folder / f"{path.stem}_model",
+        *folder.glob("*_model"),
+        *Path("results").glob("*_model"),
+    ]
+    models = sorted({str(model) for model in nearby if (model / MODEL_CONFIG).is_file()})
+    actual = "another file" if path.is_file() else "a folder without one"
+    raise ConfigError(
+        f"{path}: expected a model, found {actual if path.exists() else 'no such path'}; "
+        + (f"use {listed(models, 5)}" if models else "create one with `motion train`")
+    )
+
+
+def video_paths(paths: Sequence[str], tracks: TracksAlone = "never") -> list[str]:
+    """Expand folders into the videos that they contain, each once; check that files exist."""
+    from pipelines.labs.tracks.track_files import tracks_without_video
+    from pipelines.labs.tracks.unused_files import track_files_below
+    from pipelines.video.frame_folders import frames_in
+    from pipelines.video.pause_setting import PAUSES_FILE
+    from pipelines.video.video_files import describe_ignored_files, find_video_files, is_overlay
+
+    videos: list[str] = []
+    remarks = []
+    paths = existing_paths(paths)
+    stems = Counter(Path(path).stem.lower() for path in paths)  # to detect tracker overlay videos
+    for path in paths:
+        if Path(path).is_dir():
+            in_folder = [Path(path) / file.path for file in find_video_files(Path(path))]
+            if not in_folder and frames_in(Path(path)):
+                videos.append(path)
+                continue
+            has_tracks = tracks == "also" or (tracks == "instead" and not in_folder)
+            in_folder += tracks_without_video(Path(path), in_folder) if has_tracks else ()
+            videos += map(str, in_folder)
+            # Don't report annotation tables and track files as ignored.
+            track_files, unused = track_files_below(Path(path), in_folder)
+            expected = [*Path(path).glob("*.csv"), *track_files]
+            expected += {recording.with_name(PAUSES_FILE) for recording in in_folder}
+            remarks += [*unused, describe_ignored_files(Path(path), expected=expected)]
+        elif len(paths) > 1 and is_overlay(path, stems):
+            remarks.append(f"skipped {path}, a tracker's rendering of another video")
+        else:
+            videos.append(path)
+    for line in filter(None, remarks):
+        log.warning("%s", line)
+    if not videos:
+        expected_kind = "videos" if tracks == "never" else "videos or track files"
+        raise ConfigError(f"expected {expected_kind} in {', '.join(paths)}, found none")
+    # A video may be named on its own and through its folder, or by different paths.
+    by_location: dict[str, str] = {}
+    for video in videos:
+        location = Path(video).parent.resolve() / Path(video).name
+        by_location.setdefault(os.path.normcase(location), slashed(video))
+    return [*by_location.values()] if tracks == "never" else _one_per_recording(by_location)
+
+
+def _one_per_recording(by_location: Mapping[str, str]) -> list[str]:
+    """Keep one file of each recording.
+
+    For example, the pattern day1* lists both day1.mp4 and its tracks; only the video is kept.
+    """
+    from pipelines.labs.tracks.track_files import repeated_tracks
+
+    paths = {Path(path).parent.resolve() / Path(path).name: path for path in by_location.values()}
+    repeated = repeated_tracks([*paths])
+    for copy, first in repeated.items():
+        log.warning(f"{paths[copy]} is of the same recording as {paths[first]}, which counts once")
+    return [path for location, path in paths.items() if location not in repeated]
+
+
+def existing_paths(paths: Sequence[str]) -> list[str]:
+    """Check that files and folders exist, and expand the patterns that a shell has left."""
+    if IS_WINDOWS:  # Its shells leave patterns such as *.mp4 to the program.
+        paths = [name for path in paths for name in _matches(path)]
+    for path in paths:
+        if not Path(path).exists():
+            raise ConfigError(f"{path}: no such file or folder")
+    return [*paths]
+
+
+def _matches(pattern: str) -> list[str]:
+    names = sorted(glob.glob(pattern.replace("[", "[[]")))  # noqa: PTH207 - it may be absolute
+    return names or [pattern]

@@ -1,0 +1,148 @@
+"""Score a trained model on labelled clips."""
+
+import logging
+from collections.abc import Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+from pathlib import Path
+from statistics import fmean
+
+import pandas as pd
+from sklearn.metrics import precision_recall_fscore_support
+
+from pipelines.data.own.clip_labels import LabelledClip
+from pipelines.evaluation.metrics import score_tests
+from pipelines.io.errors import DatasetError, MachineError, listed
+from pipelines.io.progress import Progress
+from pipelines.labs.annotations.annotation_table import class_key
+from pipelines.labs.inference.model import DIGEST_LENGTH, Model, Prediction, Unusable
+from pipelines.labs.inference.predict_videos import class_table
+from pipelines.video.container import VideoContainer
+
+REJECTED = "(rejected)"  # the last column of the confusion matrix
+
+log = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True, eq=False)
+class Evaluation:
+    """A model's scores on labelled clips. All shares are between 0 and 1.
+
+    Attributes:
+        accuracy: Share of correct predictions. A rejected clip counts as an error.
+        interval: Its 95 % confidence interval, which allows for the clips' groups.
+        closest_accuracy: Accuracy if rejected clips get their closest class, as in the report.
+        rejected_share: Share of the clips that were rejected as out of distribution.
+        unknown_classes: Labels that the model lacks. Their clips count as errors.
+        num_trained_on: Number of clips that are copies of the model's labelled training clips;
+            None if the model does not record those.
+        by_class: `precision`, `recall`, `f1` and `clips` of each true or predicted class.
+            Undefined values are 0, as in scikit-learn.
+        confusion: Number of clips by true class (row) and predicted class (column). The last
+            column is `(rejected)`.
+        predictions: The table of `motion predict`, with each clip's `label`, `group` and
+            `trained_on`.
+        skipped: The reason for each unreadable clip, by its path. These are in no score.
+    """
+
+    accuracy: float
+    interval: tuple[float, float]
+    closest_accuracy: float
+    rejected_share: float
+    unknown_classes: tuple[str, ...]
+    num_trained_on: int | None
+    by_class: pd.DataFrame = field(repr=False)
+    confusion: pd.DataFrame = field(repr=False)
+    predictions: pd.DataFrame = field(repr=False)
+    skipped: Mapping[str, str]
+
+
+def score_clips(model: Model, clips: Sequence[LabelledClip]) -> Evaluation:
+    by_clip, skipped = _predict(model, _match_classes(clips, model.classes))
+    labels = [clip.label for clip in by_clip]
+    digests = [_digest(clip.path) for clip in by_clip]
+    columns: dict[str, Sequence[object]] = {
+        "label": labels,
+        "group": [clip.group for clip in by_clip],
+    }
+    num_trained_on = None
+    if training_digests := {*model.config.training_digests}:
+        columns["trained_on"] = [digest in training_digests for digest in digests]
+        num_trained_on = columns["trained_on"].count(True)
+    table = class_table([*by_clip.values()], columns)
+    is_correct = table["predicted"] == table["label"]
+    recordings = [clip.group or digest for clip, digest in zip(by_clip, digests, strict=True)]
+    score = score_tests(is_correct.tolist(), recordings)
+    by_class, confusion = _class_scores(table)
+    return Evaluation(
+        accuracy=float(is_correct.mean()),
+        interval=(float(score.low) / 100, float(score.high) / 100),
+        closest_accuracy=fmean(row.predicted == clip.label for clip, row in by_clip.items()),
+        rejected_share=fmean(row.is_unfamiliar for row in by_clip.values()),
+        unknown_classes=tuple(sorted({*labels} - {*model.classes})),
+        num_trained_on=num_trained_on,
+        by_class=by_class,
+        confusion=confusion,
+        predictions=table,
+        skipped=skipped,
+    )
+
+
+def _match_classes(clips: Sequence[LabelledClip], classes: Sequence[str]) -> list[LabelledClip]:
+    """Spell the labels as the model does, and warn of those that it lacks."""
+    spellings = {class_key(name): name for name in classes}
+    clips = [
+        clip._replace(label=spellings.get(class_key(clip.label), clip.label)) for clip in clips
+    ]
+    labels = {clip.label for clip in clips}
+    if labels.isdisjoint(classes):
+        raise DatasetError(
+            f"expected clips of the model's classes ({listed(classes)}), found only "
+            f"{listed(sorted(labels))}. Give the folder that contains the class folders, or rename "
+            "the classes"
+        )
+    if unknown := sorted(labels - {*classes}):
+        log.warning(
+            f"The model lacks these classes, so their clips count as errors: {listed(unknown)}. "
+            f"It has {listed(classes)}"
+        )
+    return clips
+
+
+def _predict(
+    model: Model, clips: Sequence[LabelledClip]
+) -> tuple[dict[LabelledClip, Prediction], dict[str, str]]:
+    """Return the predictions, and the reasons why other clips can't be read."""
+    by_clip, skipped = {}, {}
+    with Progress("evaluate", len(clips), "clips") as progress:
+        for clip, result in zip(clips, model.results(clip.path for clip in clips), strict=True):
+            if not isinstance(result, Unusable):
+                by_clip[clip] = result
+            elif isinstance(result.error, MachineError):
+                raise result.error
+            else:
+                skipped[result.video] = str(result.error)
+            progress.advance()
+    for reason in skipped.values():
+        log.warning("skipped, %s", reason)
+    if not by_clip:
+        raise DatasetError(f"expected readable clips, found none among {len(clips)}")
+    return by_clip, skipped
+
+
+def _digest(path: Path) -> str:
+    with closing(VideoContainer(path)) as video:
+        return video.checksum()[:DIGEST_LENGTH]
+
+
+def _class_scores(table: pd.DataFrame) -> tuple[pd.DataFrame, pd.DataFrame]:
+    """Return `by_class` and `confusion`."""
+    labels, answers = table["label"], table["predicted"].replace("", REJECTED)
+    classes = sorted({*labels, *answers} - {REJECTED})
+    precision, recall, f1, support = precision_recall_fscore_support(
+        labels, answers, labels=classes, zero_division=0
+    )
+    by_class = {"precision": precision, "recall": recall, "f1": f1, "clips": support.astype(int)}
+    counts = pd.crosstab(labels, answers)
+    confusion = counts.reindex(index=classes, columns=[*classes, REJECTED], fill_value=0)
+    return pd.DataFrame(by_class, index=confusion.index), confusion

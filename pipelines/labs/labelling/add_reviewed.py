@@ -1,0 +1,297 @@
+"""`motion label events.csv --into FOLDER`: add the marked intervals of a review to training."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain, pairwise
+from pathlib import Path
+
+from pipelines.data.own.csv_adapter import annotated, table_path
+from pipelines.io.atomic import sibling
+from pipelines.io.csv_rows import csv_bytes
+from pipelines.io.errors import ConfigError, PipelineError, listed
+from pipelines.io.system import command_line, relative
+from pipelines.io.written_files import check_replaceable, origin_of, write_files
+from pipelines.labs.annotations.annotation_table import class_key
+from pipelines.labs.annotations.edited_names import without_names
+from pipelines.labs.annotations.intervals import Span, seconds, shared, within
+from pipelines.labs.annotations.observation import CodingScheme, Mark, Observation, Review
+from pipelines.labs.annotations.observed_file import read_sidecar
+from pipelines.labs.annotations.observed_table import BY_PERSON, ObservedTable, tabulate_observed
+from pipelines.labs.annotations.review_table import CLASSES, REVIEWED, STATUS, encode_classes
+from pipelines.labs.annotations.skipped import warn_of_skipped
+from pipelines.labs.annotations.timed_events import NOTHING, Event, seconds_text
+from pipelines.labs.features.step_source import video_digest
+from pipelines.labs.labelling.review import find_review
+from pipelines.labs.observations.caveats import count_checked_elsewhere, list_detected
+from pipelines.labs.observations.reading import read_observations
+from pipelines.labs.observations.scored_recording import ScoredRecording
+from pipelines.labs.studies.annotation_files import USUAL_TABLE
+from pipelines.labs.studies.event_labels import EventTable, read_editable, read_rows
+from pipelines.labs.studies.precedence import choose_observations
+from pipelines.labs.studies.search_tables import SearchTable
+from pipelines.labs.studies.study import StudySource
+from pipelines.labs.studies.study_videos import is_same_entry, locate
+from pipelines.settings.datasets import CsvOptions
+from pipelines.video.video_files import path_cell
+
+COLUMNS = ("video", "start", "end", "label", "subject", "group", STATUS, CLASSES)
+SIGNATURE = ",".join(COLUMNS[:-1]).encode()  # legacy (0.9): without the classes
+PREFIX = "from_"
+TimeByClass = dict[str, list[Span]]
+
+
+def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] = ()) -> list[str]:
+    """Write them to a table of their own, which names the recordings where they are.
+
+    Returns:
+        Lines that say what was added and left out.
+    """
+    review, dataset = find_review(events), annotated(options)
+    if not dataset.recordings:
+        raise ConfigError(
+            f"{options.root}: expected the annotated recordings that the model was trained on, "
+            "found none. Give that folder in --into"
+        )
+    recordings = _read_review(review, moved_videos)
+    out = sibling(_choose_folder(options) / review.name, _name_table(review))
+    check_replaceable(out, SIGNATURE)
+    in_training = defaultdict[tuple[str, str], list[Observation]](list)
+    for source in dataset.sources.values():
+        in_training[_identify(source.name)] += source.observations
+    in_review = {_identify(recording.video) for recording in recordings}
+    earlier = [part for part in chain(*in_training.values()) if is_same_entry(part.file, out)]
+    classes = {row.label for recording in recordings for row in recording.observed.rows}
+    for part in earlier:
+        if _identify(part.video) not in in_review or (
+            part.behaviours and classes.isdisjoint(part.behaviours)
+        ):
+            raise ConfigError(
+                f"{out} has labels of {part.video}, from another review. Rename it to keep both, "
+                "or delete it"
+            )
+    rounds = SearchTable(review).list_earlier() if read_sidecar(review) else {}
+    continued = {_name_table(path): is_unedited for path, is_unedited in rounds.items()}
+    overlaps = _Overlaps(out, continued)
+    parts = (overlaps.resolve(part, in_training[_identify(part.video)]) for part in recordings)
+    added, lines = [part for part in parts if part.observed.rows], overlaps.lines
+    trained = {event.label for recording in dataset.recordings for event in recording.events}
+    if new := without_names(sorted({e.label for part in added for e in part.events}), trained):
+        lines.append(
+            f"New to the training data, beside {listed(sorted(trained))}: {listed(new)}. If you "
+            f"renamed a class, do so in the annotations of {options.root} too"
+        )
+    if num_checked := count_checked_elsewhere(list_detected(recordings)):
+        lines.append(f"Not added: {num_checked} accepted or corrected events outside the marks")
+    if not (added or earlier or overlaps.replaced):
+        problem = (
+            f"{events}: expected a marked interval to add, found none. Mark one in: "
+            f"{command_line(['motion', 'label', events])}"
+        )
+        raise ConfigError("\n".join([problem, *lines]))
+    if added or earlier:
+        lines += _write(out, added, [*continued])
+    for table, spans_by_video in overlaps.replaced.items():
+        _trim_copy(table, Path(options.root), spans_by_video)
+    return lines
+
+
+def _name_table(review: Path) -> str:
+    return f"{PREFIX}{review.stem}.csv"
+
+
+def _is_unedited_copy(observation: Observation) -> bool:
+    """Return whether this command wrote its table, which may thus be changed."""
+    try:
+        check_replaceable(observation.file, SIGNATURE)
+    except PipelineError:
+        return False
+    return observation.review is not None and observation.file.name.startswith(PREFIX)
+
+
+class _Overlaps:
+    """Applies `choose_observations` to a review and the copies of others in the training data."""
+
+    def __init__(self, out: Path, continued: Mapping[str, bool]) -> None:
+        self._out, self._continued = out, continued
+        self.lines: list[str] = []
+        # What remains of other copies, by table and video.
+        self.replaced = defaultdict[Path, dict[Path, TimeByClass]](dict)
+
+    def resolve(
+        self, recording: ScoredRecording, in_training: Sequence[Observation]
+    ) -> ScoredRecording:
+        """Return the part of a recording to add."""
+        rivals = [part for part in in_training if not is_same_entry(part.file, self._out)]
+        marked = _list_time(recording.observed.select(BY_PERSON))
+        if blocking := [part for part in rivals if not _is_unedited_copy(part)]:
+            rivals, to_add = blocking, {}
+        else:
+            to_add = self._choose(marked, rivals)
+        if to_add != marked:
+            files = listed(sorted({str(part.file) for part in rivals}))
+            self.lines.append(
+                f"{'Added in part' if to_add else 'Not added'}: {files} has labels of "
+                f"{recording.video}. To use this review instead, remove them there, and "
+                "repeat this command"
+            )
+        groups = sorted({part.group for part in rivals} - {""})
+        if to_add and groups and not recording.group:
+            self.lines.append(
+                f"This review lacks the group {listed(groups)}, which another gave to "
+                f"{recording.video}. To keep it, add the column `group`, and repeat this command"
+            )
+        return recording.clipped(to_add, BY_PERSON)
+
+    def _choose(self, marked: TimeByClass, copies: Sequence[Observation]) -> TimeByClass:
+        times, videos = {self._out: marked}, {part.file: part.video for part in copies}
+        spellings = {class_key(label): label for label in marked}
+        copies = [
+            part.renamed(
+                {name: spellings.get(class_key(name), name) for name in part.behaviours}, {}
+            )
+            for part in copies
+        ]
+        labels = {*marked}.union(*(part.behaviours for part in copies))
+        for file in videos:
+            parts = [part for part in copies if part.file == file]
+            times[file] = _list_time(tabulate_observed(parts, labels))
+        candidates = [self._describe(file, time, times) for file, time in times.items()]
+        # The age of a copy says nothing, so the fuller of two independent reviews is preferred.
+        candidates.sort(key=lambda part: round(seconds(part.intervals), 2))
+        counted = choose_observations(
+            candidates, {file: {*times[file]} for file in times}
+        ).observations
+        remaining = {
+            file: _list_time(
+                tabulate_observed([part for part in counted if part.file == file], labels)
+            )
+            for file in times
+        }
+        for file, video in videos.items():
+            if remaining[file] != times[file]:
+                self.replaced[file][locate(Path(video))] = remaining[file]
+                self.lines.append(f"This review of {video} replaces that in {file}")
+        return remaining[self._out]
+
+    def _describe(self, file: Path, time: TimeByClass, files: Iterable[Path]) -> Observation:
+        """Return what a copy covers, and which others it continues."""
+        by_name = self._continued
+        if file != self._out:
+            names = {*(origin_of(file) or {}).get("continued", ())}
+            by_name = dict.fromkeys(() if file.name in self._continued else names, False)
+        continued = {old: by_name[old.name] for old in files if old.name in by_name and old != file}
+        marks = [Mark(*span, frozenset([label])) for label in time for span in time[label]]
+        review, scheme = Review(marks, continued=continued), CodingScheme.closed(time, ())
+        return Observation("", scheme=scheme, file=file, review=review).labelled_in(time)
+
+
+def _list_time(table: ObservedTable) -> TimeByClass:
+    return {row.label: table.time(label=row.label) for row in table.rows}
+
+
+def _list_marks(time: TimeByClass) -> Iterator[tuple[Span, str]]:
+    """Yield the intervals in which the same classes are marked, each with its list of them."""
+    for span in pairwise(sorted({*chain(*chain(*time.values()))})):
+        if labels := [label for label in time if shared([span], time[label])]:
+            yield span, encode_classes(labels)
+
+
+def _trim_copy(path: Path, root: Path, remaining: Mapping[Path, TimeByClass]) -> None:
+    table, rows = read_editable(path), []
+    names = [row.values["video"] for row in table.rows]
+    videos = EventTable(path, root, names).find_videos()
+    for entry, cells in read_rows(path, table):
+        time = remaining.get(locate(videos.get(cells["video"], path)))
+        if time is None:
+            rows.append(cells)
+            continue
+        if entry.label == NOTHING:
+            pieces = [*_list_marks(time)]
+        else:
+            by_key = {class_key(label): spans for label, spans in time.items()}
+            pieces = [(span, "") for span in by_key.get(class_key(entry.label), ())]
+        for span, classes in pieces:
+            for event in within([entry.event], [span], is_closed=True):
+                start, end = map(seconds_text, event[:2])
+                rows.append(cells | {"start": start, "end": end, CLASSES: classes})
+    if rows:
+        write_files(
+            {path: csv_bytes(table.columns, rows, table.form)}, {path: origin_of(path) or {}}
+        )
+    else:
+        path.unlink()
+
+
+def _write(out: Path, added: Sequence[ScoredRecording], continued: Sequence[str]) -> list[str]:
+    if not added:
+        out.unlink()
+        return [f"Removed {out}, since its intervals are no longer marked"]
+    rows = [row for recording in added for row in _list_rows(recording, out)]
+    columns = [*dict.fromkeys(chain(COLUMNS, *rows))]
+    write_files({out: csv_bytes(columns, rows)}, {out: {"continued": continued}})
+    minutes = sum(seconds(recording.observed.time()) for recording in added) / 60
+    num_events = sum(len(recording.events) for recording in added)
+    videos = listed([recording.video for recording in added], 3)
+    return [
+        f"{out}: {num_events} events in {minutes:.1f} marked minutes of {videos}",
+        "The recordings are not copied, so leave them where they are.",
+    ]
+
+
+def _identify(video: str) -> tuple[str, str]:
+    """Recognise a copy. Two links to one video, such as cage1.mp4 and cage2.mp4, are none."""
+    return Path(video).name, video_digest(Path(video))
+
+
+def _read_review(review: Path, moved_videos: Sequence[str]) -> list[ScoredRecording]:
+    recordings = []
+    if review.exists():
+        study = read_observations(StudySource(review, videos=moved_videos))
+        warn_of_skipped(study.skipped)
+        recordings = [
+            recording for recording in study.recordings if recording.observations[0].review
+        ]
+    videos = [
+        recording.video for recording in recordings if recording.observed.select(BY_PERSON).rows
+    ]
+    if missing := [video for video in videos if not Path(video).exists()]:
+        raise ConfigError(
+            f"{review}: {listed(missing, 3)} not found; give their folder in --videos"
+        )
+    return recordings
+
+
+def _choose_folder(options: CsvOptions) -> Path:
+    table = table_path(Path(options.root), options)
+    if table.is_dir():
+        return table
+    if options.annotations != USUAL_TABLE:
+        raise ConfigError(
+            f"expected a folder to add a table to, but training reads only {table}. Move that into "
+            "a folder, and name the folder in the dataset's setting `annotations`"
+        )
+    return Path(options.root)
+
+
+def _list_rows(recording: ScoredRecording, out: Path) -> Iterator[dict[str, str]]:
+    video = path_cell(relative(locate(Path(recording.video)), out.parent.resolve()))
+    table = recording.observed
+    variables = dict(chain(*(part.variables.items() for part in recording.observations)))
+    rows = [
+        (Event(*span, NOTHING, subject), REVIEWED, classes)
+        for span, classes in _list_marks(_list_time(table))
+        for subject in table.subjects
+    ]
+    rows += [(event, "", "") for event in recording.events]
+    for (start, end, label, subject), status, classes in rows:
+        cells = (
+            video,
+            *map(seconds_text, (start, end)),
+            label,
+            subject,
+            recording.group,
+            status,
+            classes,
+        )
+        values = {**variables.get("", {}), **variables.get(subject, {})}  # They may form the folds.
+        yield values | dict(zip(COLUMNS, cells, strict=True))

@@ -1,0 +1,65 @@
+"""`motion label --blind`: hide the names, folders and order of the recordings."""
+
+import logging
+from collections.abc import Mapping
+from functools import partial
+
+from werkzeug.wrappers import Response
+
+from pipelines.io.atomic import update_file, write_bytes
+from pipelines.io.errors import PipelineError
+from pipelines.io.file_identity import digest_of
+from pipelines.labs.annotations.observed_file import digest_recording, observed_path
+from pipelines.labs.labelling.local_server import Handler
+from pipelines.labs.labelling.playlist import Playlist, PlaylistItem
+from pipelines.labs.studies.earlier_reviews import ReviewedRecording
+from pipelines.labs.studies.search_tables import SearchTable, require_sidecar
+
+TITLE = "Blind scoring"
+
+
+def blind_playlist(playlist: Playlist) -> Playlist:
+    """Shuffle and number the recordings, in the same way in each session."""
+    shuffled = enumerate(sorted(playlist.items, key=_hash_item), start=1)
+    items = [item._replace(alias=f"Recording {number}") for number, item in shuffled]
+    return playlist._replace(items=items)
+
+
+def _hash_item(item: PlaylistItem) -> str:
+    return digest_of(ascii([item.path.parts[-2:], digest_recording(item.path)]).encode())
+
+
+def record_blinding(item: PlaylistItem) -> None:
+    """Before a review is edited, record whether all of this recording's edits are blind."""
+    path = item.table.path
+
+    def update_sidecar() -> None:
+        sidecar, videos = require_sidecar(path), item.table.find_videos()
+        for name, recording in sidecar.recordings.items():
+            if videos.get(name) != item.path or recording.is_blind == bool(item.alias):
+                continue
+            if recording.is_blind or not ReviewedRecording(SearchTable(path), name).has_corrections:
+                recording.is_blind = bool(item.alias)
+                write_bytes(observed_path(path), sidecar.encode())
+
+    update_file(path, update_sidecar)
+
+
+def blind_handlers(handlers: Mapping[str, Handler]) -> dict[str, Handler]:
+    """Keep errors from naming the open recording, or the table beside it."""
+    return {route: partial(_answer, handler) for route, handler in handlers.items()}
+
+
+def _answer(handler: Handler, **arguments: object) -> Response:
+    try:
+        return handler(**arguments)
+    except PipelineError as error:
+        raise PipelineError(
+            "A file can't be read or saved. Close the table in other programs, and reload this "
+            "page. For the details, have somebody run the command without --blind."
+        ) from error
+
+
+def hide_warnings() -> None:
+    """Warnings about a recording appear when it is opened, and would tell which one it is."""
+    logging.getLogger("pipelines").setLevel(logging.ERROR)

@@ -1,0 +1,113 @@
+"""The folder of clips that the labelling interface shows, and its table."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.data.listing import nameable_files
+from pipelines.data.own.csv_adapter import annotated_recordings, table_path
+from pipelines.data.own.manual_labels import prepare_table, set_label
+from pipelines.data.own.random_splits import update_annotations
+from pipelines.data.own.split_record import SplitRecord, read_record, write_record
+from pipelines.io.csv_rows import write_csv_rows
+from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
+from pipelines.labs.annotations.annotation_table import COLUMNS, is_generated, read_annotations
+from pipelines.labs.features.motion_volume import read_motion
+from pipelines.labs.labelling.active_learning import Described
+from pipelines.labs.studies.annotation_files import USUAL_TABLE
+from pipelines.settings.datasets import CsvOptions
+from pipelines.settings.values import MOTION_HEIGHT
+from pipelines.video.video_files import path_cell, path_from
+
+# Maximum number of clips whose features (0.3 MB each) are extracted, labelled ones first.
+MAX_DESCRIBED = 2000
+
+
+class Clip(NamedTuple):
+    name: str
+    path: Path
+
+
+class ClipFolder:
+    """A folder of clips with its annotation table, plus an optional unlabelled folder."""
+
+    usual: Sequence[str] = ()  # classes that the interface offers before any is used
+
+    def __init__(
+        self, root: Path, unlabelled: Path | None = None, annotations: str = USUAL_TABLE
+    ) -> None:
+        self._root = root
+        self._options = options = CsvOptions(root=str(root), annotations=annotations)
+        self.table = table_path(root, options)
+        if recordings := annotated_recordings(options):
+            raise ConfigError(
+                f"{root}: expected clips, found recordings with annotated events; name the "
+                f"recording to annotate, such as {root / recordings[0].path}"
+            )
+        files, _ = nameable_files(root)
+        more = nameable_files(unlabelled)[0] if unlabelled else []
+        pool = {path_from(root, f"{unlabelled}/{path}"): f"{unlabelled}/{path}" for path in more}
+        if not files and not pool:
+            raise ConfigError(f"{root}: expected videos, found none")
+        prepare_table(root, self.table, [unlabelled] if unlabelled else [])
+        self._keep_table(files)
+        self._groups = {
+            clip: row.get("group") or clip
+            for clip, row in read_annotations(root, self.table).by_clip().items()
+        }
+        in_table = (clip for clip in self._groups if (root / clip).is_file())
+        self._paths = sorted({*files, *in_table, *pool})
+        self.clips = [Clip(pool.get(path, path), root / path) for path in self._paths]
+
+    def _keep_table(self, files: Sequence[str]) -> None:
+        """Create or update a generated table as training does; leave a user's own table alone."""
+        if self.table.exists() and not is_generated(self.table):
+            return
+        # Generating splits fails while too few classes are labelled, which is normal here.
+        # A pattern that no longer matches is for the training to report.
+        with suppress(ConfigError, DatasetError):
+            options = {"root": str(self._root), "annotations": self._options.annotations}
+            # Any other pattern than the table's would replace its groups and splits.
+            options["recording"] = read_record(self._root, self.table).recording
+            name = self._root.resolve().name
+            update_annotations(name, {"adapter": "csv", **options})
+        if not self.table.exists():
+            rows = {path: {"video": path_cell(path), "label": ""} for path in sorted(files)}
+            record = SplitRecord()
+            record.add(rows, rows)
+            write_csv_rows(self.table, COLUMNS, rows.values())
+            write_record(self.table, record, COLUMNS)
+
+    def read_labels(self) -> dict[int, str]:
+        rows = read_annotations(self._root, self.table).by_clip()
+        return {
+            number: rows[path]["label"]
+            for number, path in enumerate(self._paths)
+            if path in rows and rows[path]["label"]
+        }
+
+    def write_label(self, number: int, label: str) -> None:
+        """Save a clip's label; "" removes it."""
+        set_label(self._root, self.table, self._paths[number], label)
+
+    def describe(self) -> Iterator[tuple[int, Described]]:
+        """Yield the motion features of the readable clips, labelled ones first."""
+        labels = self.read_labels()
+        order = sorted(range(len(self.clips)), key=lambda number: number not in labels)
+        for number in order[:MAX_DESCRIBED]:
+            clip = self.clips[number]
+            try:
+                volume = read_motion(clip.path, MOTION_HEIGHT)
+            except UnreadableVideoError:
+                continue
+            yield number, Described(volume, self._groups.get(self._paths[number], clip.name))
+
+
+def labelled_elsewhere(folder: Path) -> Path | None:
+    """Return a folder's annotation table if it has any labels."""
+    table = table_path(folder, CsvOptions(root=str(folder)))
+    has_labels = table.exists() and any(
+        row.values["label"] for row in read_annotations(folder, table).rows
+    )
+    return table if has_labels else None

@@ -1,0 +1,133 @@
+"""The recordings that the editor opens for annotation, each with the table of its events."""
+
+import logging
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from statistics import median
+from typing import NamedTuple
+
+from pipelines.data.own.csv_adapter import annotated, table_path
+from pipelines.io.csv_rows import TABLE_ENDINGS, beginning_of, has_columns
+from pipelines.io.errors import RECORDING_ERRORS, ConfigError
+from pipelines.labs.annotations.assumptions import warn_of_assumptions
+from pipelines.labs.annotations.columns import EVENT_COLUMNS, event_columns
+from pipelines.labs.annotations.observation import StudyRecording
+from pipelines.labs.annotations.observed_file import Miss
+from pipelines.labs.features.motion_volume import are_few_frames
+from pipelines.labs.studies.annotation_files import USUAL_TABLE
+from pipelines.labs.studies.event_labels import EventTable, is_blank_clip_table
+from pipelines.labs.studies.study_time import review_times
+from pipelines.labs.studies.study_videos import locate
+from pipelines.labs.tracks.recording_times import recording_length
+from pipelines.labs.tracks.track_files import recordings_below
+from pipelines.settings.datasets import CsvOptions
+from pipelines.video.tracker_names import is_track_file
+
+# Unlabelled videos of this median length are recordings. The interface for clips plays far less.
+MIN_RECORDING_SECONDS = 20
+NUM_MEASURED = 20
+
+log = logging.getLogger(__name__)
+
+
+class PlaylistItem(NamedTuple):
+    path: Path  # a video, or else a track file
+    table: EventTable
+    subjects: Sequence[str] = ()  # those that were searched; otherwise the tracks name them
+    misses: Sequence[Miss] = ()
+    alias: str = ""  # shown instead of the path
+    seconds: float = 0
+
+
+class Playlist(NamedTuple):
+    items: Sequence[PlaylistItem]
+    classes: Sequence[str] = ()  # offered even if the tables have no such event
+    point_classes: Sequence[str] = ()
+    is_review: bool = False
+
+
+def has_recordings(options: CsvOptions) -> bool:
+    """Tell a folder of recordings from one of clips: by its annotations, or else by length."""
+    root = Path(options.root)
+    if annotated(options).recordings:
+        return True
+    table = table_path(root, options)
+    if table.is_file() and not is_blank_clip_table(table):
+        return has_columns(beginning_of(table), EVENT_COLUMNS, event_columns)
+    paths, durations = recordings_below(root), []
+    if any(map(is_track_file, paths)):
+        return True
+    for path in paths[:: 1 + len(paths) // NUM_MEASURED]:
+        with suppress(*RECORDING_ERRORS):
+            durations.append(recording_length(path)[0])
+    return bool(durations) and median(durations) >= MIN_RECORDING_SECONDS
+
+
+def open_annotations(path: Path, options: CsvOptions) -> Playlist:
+    """Open a recording, or those of a folder, with the tables that training reads for them."""
+    videos = recordings_below(path) if path.is_dir() else [path]
+    if not videos:
+        raise ConfigError(f"{path}: expected videos or track files, found none")
+    dataset = annotated(options)
+    sources = {locate(Path(source.name)): source for source in dataset.sources.values()}
+    items, opened, problems, tables = [], [], [], dict[Path, EventTable]()
+    for video in videos:
+        recording = sources.get(locate(video)) or StudyRecording(video.as_posix(), video, [])
+        try:
+            file = _choose_table(video, options, recording)
+            table = tables.setdefault(file, EventTable(file, Path(options.root)))
+            _check_editable(video, recording, table)
+            seconds = _measure_length(video)
+        except (ConfigError, *RECORDING_ERRORS) as error:
+            problems.append(error)
+        else:
+            items.append(PlaylistItem(video, table, seconds=seconds))
+            opened.append(recording)
+    if not items:
+        raise problems[0]
+    for problem in dict.fromkeys(map(str, problems)):
+        log.warning("Left out: %s", problem)
+    warn_of_assumptions([*dataset.assumptions, *review_times(opened)])
+    events = [event for recording in dataset.recordings for event in recording.events]
+    classes = {event.label for event in events}
+    states = {event.label for event in events if event.end > event.start}
+    return Playlist(items, sorted(classes), sorted(classes - states))
+
+
+def _check_editable(video: Path, recording: StudyRecording, table: EventTable) -> None:
+    is_annotated = any(part.events or part.is_complete for part in recording.observations)
+    if not table.read(video) and is_annotated:
+        raise ConfigError(
+            f"{recording.files[0]} has events of {video.name}, which would be ignored once "
+            f"{table.path.name} has annotations for it. Correct them in the program that wrote "
+            "them, give an event table in --table, or move the file to another folder"
+        )
+
+
+def _measure_length(video: Path) -> float:
+    seconds, fps = recording_length(video)
+    if are_few_frames(fps, seconds):
+        raise ConfigError(
+            f"{video}: expected a recording or a folder of clips, found an image or a video of "
+            "only a few frames"
+        )
+    return seconds
+
+
+def _choose_table(video: Path, options: CsvOptions, recording: StudyRecording) -> Path:
+    """Return the dataset's table if training reads the video's events only there.
+
+    Otherwise it is the table beside the video.
+    """
+    table = table_path(Path(options.root), options)
+    if options.annotations == USUAL_TABLE:
+        return table if table in recording.files else video.with_name(USUAL_TABLE)
+    if table.is_dir():
+        return table / USUAL_TABLE
+    if table.suffix.lower() not in TABLE_ENDINGS:
+        raise ConfigError(
+            f"expected an event table to save annotations in, but training reads only {table}. "
+            "Annotate in the program that wrote it, or remove the dataset's setting `annotations`"
+        )
+    return table

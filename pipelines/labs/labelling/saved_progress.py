@@ -1,0 +1,79 @@
+"""The editor's watched time and playhead, in a hidden file beside the table. No result uses it."""
+
+import time
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+
+import msgspec
+
+from pipelines.io.atomic import write_bytes
+from pipelines.io.errors import MachineError
+from pipelines.io.file_identity import digest_of
+from pipelines.io.system import relative
+from pipelines.labs.annotations.observed_file import digest_recording
+from pipelines.labs.annotations.search_record import digest_events
+from pipelines.labs.annotations.timed_events import NOTHING
+from pipelines.labs.labelling.playlist import PlaylistItem
+
+
+class Interval(msgspec.Struct):
+    start: float
+    end: float
+
+
+class RecordingProgress(msgspec.Struct, rename="camel"):
+    watched: list[Interval]
+    classes: frozenset[str]  # that were offered while it was watched
+    time: float
+    speed: float
+    subject: str
+    saved_at: float = 0
+    content_digest: str = ""
+
+
+def save_progress(item: PlaylistItem, progress: RecordingProgress) -> None:
+    progress.saved_at, progress.content_digest = time.time(), _digest_content(item)
+    path = progress_path(item.table.path)
+    with suppress(OSError, MachineError):  # A read-only study can still be played.
+        write_bytes(path, msgspec.json.encode(_read(path) | {_name(item): progress}))
+
+
+def load_progress(
+    items: Sequence[PlaylistItem], classes: Collection[str]
+) -> list[RecordingProgress | None]:
+    """Return each recording's progress, unless it has changed outside the editor."""
+    read = cache(_read)
+
+    def load(item: PlaylistItem) -> RecordingProgress | None:
+        progress = read(progress_path(item.table.path)).get(_name(item))
+        if not progress or progress.content_digest != _digest_content(item):
+            return None
+        if not progress.classes.issuperset(classes):
+            progress.watched = []
+        return progress
+
+    return [*map(load, items)]
+
+
+def _digest_content(item: PlaylistItem) -> str:
+    """Hash what was shown, so that a later round's detections don't count as watched."""
+    events = [event for event in item.table.read(item.path) if event.label != NOTHING]
+    content = [digest_recording(item.path), sorted(item.subjects), digest_events("", events)]
+    return digest_of(ascii(content).encode())
+
+
+def progress_path(table: Path) -> Path:
+    return table.with_name(f".{table.name}.progress")
+
+
+def _name(item: PlaylistItem) -> str:
+    return ascii(relative(item.path, item.table.path.parent))
+
+
+def _read(path: Path) -> dict[str, RecordingProgress]:
+    try:
+        return msgspec.json.decode(path.read_bytes(), type=dict[str, RecordingProgress])
+    except (OSError, msgspec.DecodeError):
+        return {}

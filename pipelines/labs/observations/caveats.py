@@ -1,0 +1,168 @@
+"""What a budget or comparison must say about detected events: their review and validation."""
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.io.errors import listed
+from pipelines.labs.annotations.bouts import BoutCriterion
+from pipelines.labs.annotations.intervals import seconds, within
+from pipelines.labs.annotations.observation import Observation, list_searches
+from pipelines.labs.annotations.observed_table import (
+    BY_MODEL,
+)
+from pipelines.labs.annotations.review_table import review_path
+from pipelines.labs.annotations.search_record import SearchRecord, Validity
+from pipelines.labs.features.step_source import video_digest
+from pipelines.labs.observations.scored_recording import ScoredRecording
+from pipelines.labs.observations.validation import describe_validation
+
+
+class Caveats(NamedTuple):
+    review: str = ""  # how much was reviewed; "" if people annotated everything
+    warnings: Sequence[str] = ()
+    validation: Sequence[str] = ()  # sentences on the model's totals
+    validities: Sequence[Validity] = ()  # their numbers, if all detections are of one model
+
+
+def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion) -> Caveats:
+    if not (detected := [recording for recording in recordings if list_detected([recording])]):
+        return Caveats()
+    unreviewed = list_detected(recording for recording in detected if recording.needs_review)
+    searches = list_searches(unreviewed)
+    if any(observation.search is None for observation in unreviewed):
+        searches.append(SearchRecord())
+    warnings = [*warn_of_unused_reviews(unreviewed)]
+    for search in searches:
+        warnings += [note for note in search.notes if not _is_settled(note, search, detected)]
+    sentences, validities = list[str](), list[Validity]()
+    models = {search.identity: search for search in searches}
+    for search in models.values():
+        if mismatch := _describe_mismatch(search, criterion):
+            sentences.append(mismatch)
+            validities += [row._replace(verdict="not validated") for row in search.validation]
+        else:
+            validities += search.validation
+        sentences += describe_validation(search.validation)
+        # Legacy (0.9): it did not count the independent units.
+        if any(row.verdict == "reliable" and not row.n_independent for row in search.validation):
+            warnings.append(
+                "This search's verdicts treat all recordings as independent, so a reliable total "
+                "may be inconclusive. For the current verdicts, run `motion find` again, or add "
+                "`--forcerun search_recording` to the `motion make` command that searched. "
+                "`motion label` then updates its review."
+            )
+    if len(models) > 1:
+        warnings.append(f"These events are from {len(models)} different models or settings.")
+        validities = []
+    return Caveats(_describe_review(detected), [*dict.fromkeys(warnings)], sentences, validities)
+
+
+def _is_settled(note: str, search: SearchRecord, recordings: Sequence[ScoredRecording]) -> bool:
+    """Return whether the recordings that a search's warning concerns are fully marked."""
+    videos = search.recordings_by_note.get(note) or _find_named_videos(note, recordings)
+    warned_stems = {Path(video).stem for video in videos}  # They may have been moved or converted.
+    present_stems = {Path(video).stem for recording in recordings for video in recording.videos}
+    unreviewed_stems = {
+        Path(video).stem
+        for recording in recordings
+        if recording.needs_review
+        for video in recording.videos
+    }
+    return bool(warned_stems) and warned_stems <= present_stems - unreviewed_stems
+
+
+def _find_named_videos(note: str, recordings: Sequence[ScoredRecording]) -> list[str]:
+    """Legacy (0.11): return the recordings in a warning's text, if it names them all."""
+    if re.search(r" and \d+ more", note):
+        return []
+    return [
+        video for recording in recordings for video in recording.videos if Path(video).name in note
+    ]
+
+
+def list_detected(recordings: Iterable[ScoredRecording]) -> list[Observation]:
+    """Return the observations in the files of searches and reviews, without copies for training."""
+    observations = chain(*(recording.observations for recording in recordings))
+    return [part for part in observations if part.is_predicted or part.search]
+
+
+def _describe_mismatch(search: SearchRecord, criterion: BoutCriterion) -> str:
+    if search.validation and search.sensitivity != 1:
+        return f"The totals are not validated at a sensitivity of {search.sensitivity:g}. At 1:"
+    if search.validation and search.criterion != criterion:
+        return (
+            "The totals are not validated with this bout criterion; to validate it, give it to "
+            "`motion find`. Without it:"
+        )
+    return ""
+
+
+def measure_review(recordings: Sequence[ScoredRecording]) -> tuple[float, float]:
+    """Return the reviewed seconds, and all that a model searched."""
+    total = sum(seconds(recording.observed.time(sources=BY_MODEL)) for recording in recordings)
+    return total - sum(seconds(recording.unreviewed) for recording in recordings), total
+
+
+def _describe_review(recordings: Sequence[ScoredRecording]) -> str:
+    observations = list_detected(recordings)
+    reviews = [observation.review for observation in observations if observation.review]
+    if not reviews:
+        if all(observation.is_unedited for observation in observations):
+            return "These events were detected by a model and have not been reviewed."
+        return (
+            "These events were detected by a model, and may have been edited. They have not been "
+            "reviewed in `motion label`, so it is unknown how much was watched."
+        )
+    reviewed, total = measure_review(recordings)
+    if not any(recording.needs_review for recording in recordings):
+        return f"These events were detected by a model. All {total / 60:.1f} minutes are marked."
+    text = (
+        f"These events were detected by a model. {reviewed / 60:.1f} of {total / 60:.1f} minutes "
+        f"({min(99, 100 * reviewed / total):.0f} %) are marked."
+    )
+    if num_checked := count_checked_elsewhere(observations):
+        text += f" In the other time, {num_checked} of the events were accepted or corrected."
+    return text
+
+
+def count_checked_elsewhere(observations: Iterable[Observation]) -> int:
+    """Count the accepted, corrected and added events outside the reviewed intervals."""
+    return len(
+        {
+            (observation.video, event)
+            for observation in observations
+            if observation.review
+            for event in observation.review.checked
+            if not within([event], observation.review.time(event.label), is_closed=True)
+        }
+    )
+
+
+def warn_of_unused_reviews(observations: Sequence[Observation]) -> Iterator[str]:
+    files = {observation.file for observation in observations}
+    for file in sorted(file for file in files if file.suffix == ".csv"):
+        if (review := review_path(file)).is_file() and review not in files:
+            yield f"{file} has the original detections. For your corrections, use {review} instead."
+
+
+def warn_of_training_recordings(observations: Iterable[Observation]) -> Iterator[str]:
+    """Recognise a model's training recordings by content, also if they were copied or renamed."""
+    videos = set()
+    for observation in observations:
+        digests = observation.search.training_recordings if observation.search else {}
+        video = observation.video
+        if digests and (video in digests or video_digest(Path(video)) in digests.values()):
+            videos.add(video)
+    if videos:
+        yield describe_training_recordings(sorted(videos))
+
+
+def describe_training_recordings(videos: Sequence[str]) -> str:
+    return (
+        f"The model was trained on {listed(videos, 3)}, so its agreement with annotations is "
+        "optimistic there. Validate it on other recordings, or use the cross-validation in its "
+        "training report."
+    )

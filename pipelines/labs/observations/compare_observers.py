@@ -1,0 +1,468 @@
+"""`motion compare`: agreement between two observers, or between an observer and a model."""
+
+import logging
+import math
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import chain, product
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.io.errors import RECORDING_ERRORS, ConfigError, DatasetError, listed, option
+from pipelines.labs.annotations.assumptions import Assumption, reporting_assumptions
+from pipelines.labs.annotations.bouts import BoutCriterion
+from pipelines.labs.annotations.intervals import Span, merged, shared, within
+from pipelines.labs.annotations.intervals import seconds as length_of
+from pipelines.labs.annotations.observation import (
+    Observation,
+    StudyRecording,
+    observed_time,
+)
+from pipelines.labs.annotations.observed_table import (
+    BY_PERSON,
+    Source,
+    list_subjects,
+)
+from pipelines.labs.annotations.sheets import EventFile
+from pipelines.labs.annotations.skipped import Skipped, skipped_notes, whole_recordings
+from pipelines.labs.annotations.timed_events import NOTHING, POINT_SECONDS, Event, with_length
+from pipelines.labs.observations import metrics
+from pipelines.labs.observations.chapters import Sides, joined_chapters
+from pipelines.labs.observations.independence import (
+    SUBJECT,
+    Cell,
+    Units,
+    check_column,
+    count_subject_units,
+    find_units,
+    list_columns,
+)
+from pipelines.labs.observations.reading import report_duration
+from pipelines.labs.observations.scored_recording import ScoredRecording
+from pipelines.labs.observations.subjects import (
+    add_subjects,
+    find_markers,
+    find_subjectless,
+    report_marker_subjects,
+    score_animals,
+)
+from pipelines.labs.observations.variables import ADD_EMPTY, VariableTable, list_cells
+from pipelines.labs.studies.study import Study, StudySource, read_studies
+from pipelines.labs.studies.study_recordings import reconcile, unify_spellings
+from pipelines.labs.studies.study_time import Duration, measure_duration, place_on_timeline
+from pipelines.video.video_names import are_in_sibling_folders, matching_names
+
+log = logging.getLogger(__name__)
+
+# Confusion matrix: seconds per pair of (classes active in file 1, classes active in file 2).
+Confusion = Counter[tuple[frozenset[str], frozenset[str]]]
+
+
+class Pair(NamedTuple):
+    """The events of one subject in one recording, according to both files."""
+
+    first: Sequence[Event]
+    second: Sequence[Event]
+    observed: Sequence[Span]  # the intervals that both files cover
+    # Class -> intervals that both files cover for that class, where these differ from `observed`.
+    narrower: Mapping[str, Sequence[Span]] = {}
+    video: str = ""
+    subject: str = ""
+    group: str = ""
+    unlabelled: Sequence[str] = ()  # legacy (0.9): stored with models; like an empty `narrower`
+
+    def observed_for(self, label: str) -> Sequence[Span]:
+        return () if label in self.unlabelled else self.narrower.get(label, self.observed)
+
+    def select(self, label: str) -> "Pair":
+        first, second = ([event for event in side if event.label == label] for side in self[:2])
+        return Pair(first, second, self.observed_for(label))
+
+    def apply_criterion(self, criterion: BoutCriterion) -> "Pair":
+        return self._replace(
+            first=criterion.apply(self.first, self.observed_for),
+            second=criterion.apply(self.second, self.observed_for),
+        )
+
+
+class Compared(NamedTuple):
+    """Agreement for one class, or for all classes together."""
+
+    label: str
+    kappa: float  # Cohen's kappa; NaN if both files have the same label throughout
+    time_f1: float  # both F1 scores are in percent
+    event_f1: float
+    matched: int
+    only_first: int
+    only_second: int
+
+
+def compare(pairs: Sequence[Pair]) -> list[Compared]:
+    """Return a row per class, and a last row with an empty label for all classes together."""
+    classes = sorted({event.label for pair in pairs for event in (*pair.first, *pair.second)})
+    tallies = [metrics.tally(*pair[:2], classes, pair.observed) for pair in pairs]
+    total = metrics.Tally(*(sum(parts) for parts in zip(*tallies, strict=True)))
+    rows = []
+    for label in (*classes, ""):
+        indices = [index for index, name in enumerate(classes) if label in ("", name)]
+        sums = [float(part[indices].sum()) for part in total[:6]]
+        first_time, second_time, same_time, first, second, matched = sums
+        times = sum(
+            (confusion(pair.select(label) if label else pair) for pair in pairs), Confusion()
+        )
+        rows.append(
+            Compared(
+                label,
+                kappa(times, frozenset([label] if label else classes)),
+                200 * same_time / (first_time + second_time or math.nan),
+                200 * matched / (first + second or math.nan),
+                *map(round, (matched, first - matched, second - matched)),
+            )
+        )
+    return rows
+
+
+def confusion(pair: Pair) -> Confusion:
+    """Return the confusion matrix in seconds, without binning; a point event counts as 1 s."""
+    observed = [Event(*span, "") for span in pair.observed]
+    sides = (with_length(pair.first), with_length(pair.second), observed)
+    changes = sorted(
+        (time, side, event.label, step)
+        for side, events in enumerate(sides)
+        for event in events
+        for time, step in ((event.start, 1), (event.end, -1))
+    )
+    going_on: list[Counter[str]] = [Counter() for _ in sides]
+    times: defaultdict[tuple[frozenset[str], frozenset[str]], float] = defaultdict(float)
+    before = 0.0
+    for time, side, label, step in changes:
+        if +going_on[2]:
+            times[frozenset(+going_on[0]), frozenset(+going_on[1])] += time - before
+        going_on[side][label] += step
+        before = time
+    return Counter(times)
+
+
+def kappa(times: Confusion, classes: frozenset[str]) -> float:
+    """Return Cohen's kappa over time; each subset of `classes` is one category."""
+    first: defaultdict[frozenset[str], float] = defaultdict(float)
+    second: defaultdict[frozenset[str], float] = defaultdict(float)
+    agreed, total = 0.0, sum(times.values()) or math.nan
+    for (one, other), seconds in times.items():
+        first[one & classes] += seconds / total
+        second[other & classes] += seconds / total
+        if one & classes == other & classes:
+            agreed += seconds / total
+    by_chance = sum(share * second[category] for category, share in first.items())
+    return (agreed - by_chance) / (1 - by_chance) if by_chance < 1 - 1e-12 else math.nan
+
+
+class ComparisonInput(NamedTuple):
+    pairs: list[Pair]
+    skipped: Skipped
+    assumptions: Sequence[Assumption]
+    observations: Sequence[Observation]  # of both sides, in the compared recordings
+    notes: Sequence[str]
+    units: Units
+
+
+def read_pairs(
+    first: StudySource,
+    second: StudySource,
+    variables: EventFile | None = None,
+    independent: str = "",
+) -> ComparisonInput:
+    """Pair the recordings that both studies name, list the others, and warn of what was assumed."""
+    studies, files = read_studies([first, second]), f"{first.path} and {second.path}"
+    with reporting_assumptions([*studies[0].assumptions, *studies[1].assumptions]) as assumptions:
+        partners, skipped = _match_recordings(studies, (first.path, second.path), assumptions)
+        observations = [
+            observation
+            for study in studies
+            for recording in study.recordings.values()
+            for observation in recording.observations
+        ]
+        labels, subjects = unify_spellings(observations, assumptions)
+        recordings = []
+        for both in partners:
+            if first.selection.tiers == second.selection.tiers:
+                _check_are_two(*both)
+            try:
+                duration = measure_duration(both, assumptions)
+            except RECORDING_ERRORS as error:
+                skipped[both[0].name] = str(error)
+                continue
+            report_duration(duration, assumptions)
+            sides = [
+                [observation.renamed(labels, subjects) for observation in recording.observations]
+                for recording in both
+            ]
+            recordings.append((both[0].name, _place_sides(sides, duration, assumptions)))
+        scored = [*_score_sides(joined_chapters(recordings), assumptions)]
+    units = _find_units(scored, variables, independent)
+    scored, notes = _keep_reviewed(scored)
+    pairs, left_out = _pairs(scored)
+    _warn_of_left_out(pairs, left_out)
+    if not _measure_common_time(scored):
+        problem = f"expected time that both {files} cover, found none"
+        raise DatasetError("\n".join([problem, *notes, *skipped_notes(skipped)[:3]]))
+    _check_common_classes(pairs, bool(left_out and not notes), files)
+    compared = [observation for _, sides in recordings for observation in chain(*sides)]
+    return ComparisonInput(pairs, skipped, assumptions, compared, notes, units)
+
+
+def _place_sides(
+    sides: Sequence[Sequence[Observation]], duration: Duration | None, assumptions: list[Assumption]
+) -> list[list[Observation]]:
+    """Put both sides of a recording on its timeline. Without one, it ends with its last event."""
+    placed = [
+        place_on_timeline(side, duration, assumptions) for side in reconcile(sides, assumptions)
+    ]
+    common_time = shared(*(observed_time(side, None, None) for side in placed))
+    if not common_time or common_time[-1][1] < math.inf:
+        return placed
+    text = (
+        "the video was not found, so it is assumed to end with its last event. Kappa depends on "
+        f"the amount of background: add {option('videos')}"
+    )
+    assumptions.append(Assumption("time", text, sides[0][0].video))
+    events = [event for observation in chain(*placed) for event in observation.events]
+    times = filter(math.isfinite, chain(*(event[:2] for event in events)))
+    end = max(times, default=0.0) + POINT_SECONDS / 2
+    return [[observation.clipped([(0.0, end)]) for observation in side] for side in placed]
+
+
+def _check_common_classes(pairs: Sequence[Pair], has_left_out: bool, files: str) -> None:
+    first = {event.label for pair in pairs for event in pair.first}
+    second = {event.label for pair in pairs for event in pair.second}
+    advice = (
+        "Check the spelling. If ELAN's tiers are named after observers, give one pattern such as "
+        f"*_anna to each of {option('first_tiers')} and {option('second_tiers')}"
+    )
+    if has_left_out and not (first or second):
+        raise DatasetError(
+            f"expected events of a behaviour and subject that both {files} cover, found none. "
+            f"{advice}"
+        )
+    if first and second and first.isdisjoint(second):
+        log.warning(f"{files} have no class in common. {advice}")
+
+
+def _check_are_two(first: StudyRecording, second: StudyRecording) -> None:
+    """Refuse to compare an observation with itself, also in a copy of its project."""
+    events = [[observation.events for observation in side.observations] for side in (first, second)]
+    has_repeats = first.superseded and second.superseded and not first.unused_files
+    is_copy = has_repeats and events[0] == events[1]
+    for one, other in product(first.observations, second.observations):
+        is_same = one.file.exists() and other.file.exists() and one.file.samefile(other.file)
+        if one.name == other.name and (is_same or is_copy):
+            kind = "tiers" if one.file.suffix.lower() == ".eaf" else "observations"
+            raise ConfigError(
+                f"{one.file}: expected two observations of {first.name}, found "
+                f"{one.name or 'the same'} on both sides. Give two files, or choose with "
+                f"{option(f'first_{kind}')} and {option(f'second_{kind}')}"
+            )
+
+
+def _match_recordings(
+    studies: Sequence[Study], paths: Sequence[Path], assumptions: list[Assumption]
+) -> tuple[list[tuple[StudyRecording, StudyRecording]], dict[str, str]]:
+    """Pair the recordings that both studies observed, and say why the others are left out."""
+    first, second = (study.recordings for study in studies)
+    first_names, second_names = (
+        [*study.recordings, *whole_recordings(study.skipped, study.recordings)] for study in studies
+    )
+    matches = matching_names(first_names, second_names)
+    doubtful = [names for names in matches if are_in_sibling_folders(*names)]
+    if not matches and len(first_names) == len(second_names) == 1:
+        matches = doubtful = [(first_names[0], second_names[0])]
+    if not matches:
+        raise DatasetError(
+            f"expected a recording in both files, found {listed(first_names, 3) or 'none'} in "
+            f"{paths[0]} and {listed(second_names, 3) or 'none'} in {paths[1]}"
+        )
+    for names in doubtful:
+        text = "treated as the same recording, although their paths differ"
+        assumptions.append(Assumption("video", text, " and ".join(names)))
+    left_out = {**studies[0].skipped, **studies[1].skipped}
+    for side, path in enumerate(paths):
+        left_out |= dict.fromkeys(
+            sorted(studies[side].recordings.keys() - {names[side] for names in matches}),
+            f"only {path} names it. If the other observer saw no event there, {ADD_EMPTY}",
+        )
+    partners = [
+        (first[first_name], second[second_name])
+        for first_name, second_name in matches
+        if first_name in first and second_name in second
+    ]
+    return partners, left_out
+
+
+class _ScoredSides(NamedTuple):
+    name: str
+    sides: Sequence[ScoredRecording]
+    is_pooled: bool  # whether subjects are ignored
+
+
+def _score_sides(
+    recordings: Sequence[Sides], assumptions: list[Assumption]
+) -> Iterator[_ScoredSides]:
+    """Tabulate both sides of each recording, for the animals that either side's budget has."""
+    studies = [[sides[index] for _, sides in recordings] for index in (0, 1)]
+    markers = find_markers(studies[0] + studies[1])
+    assumptions += report_marker_subjects(studies[0] + studies[1])
+    labels = sorted({event.label for part in chain(*chain(*studies)) for event in part.events})
+    labels = labels or [NOTHING]  # Observers may agree that there was no event.
+    completed = (add_subjects(study, "companions", []) for study in studies)
+    for (name, sides), *with_subjects in zip(recordings, *completed, strict=True):
+        if not _share_subjects(name, with_subjects, markers):
+            yield _ScoredSides(name, [ScoredRecording.of(side, labels) for side in sides], True)
+            continue
+        both, animals = [*chain(*sides)], sorted(list_subjects(chain(*with_subjects)))
+        subjectless = find_subjectless(both, markers, assumptions)
+        scored = [score_animals(side, labels, animals, subjectless, markers) for side in sides]
+        text = "compared as observed, with no events. If it was absent, list those present"
+        presumed = {*scored[0].observed.subjects} & {*scored[1].observed.subjects}
+        presumed -= {"", *list_subjects(both)}
+        assumptions += (
+            Assumption("subject", text, f"{animal} in {Path(name).name}")
+            for animal in sorted(presumed)
+        )
+        yield _ScoredSides(name, scored, False)
+
+
+def _find_units(
+    recordings: Sequence[_ScoredSides], variables: EventFile | None, independent: str
+) -> Units:
+    videos = [recording.name for recording in recordings]
+    table = VariableTable(variables, videos) if variables else None
+    first, second = (
+        [*list_cells([sides[index]._replace(video=name) for name, sides, _ in recordings], table)]
+        for index in (0, 1)
+    )
+    cells = _join_sides(first, second)
+    subject_title = table.subject_variable if table else ""
+    check_column(independent, list_columns(cells), subject_title=subject_title)
+    for variable in table.list_levels() if table else ():
+        given = {video for video, column, _ in cells if column == variable}
+        if given and (lacking := sorted({*videos} - given)):
+            log.warning(f"No value of {variable} for {listed(lacking, 5)}")
+    return find_units(videos, cells, independent)
+
+
+def _join_sides(first: list[Cell], second: list[Cell]) -> list[Cell]:
+    """Without a subject in common, as with mouse1 against track_0, keep the more distinct names."""
+    first_names, second_names = (
+        {value for _, column, value in side if column == SUBJECT} - {""} for side in (first, second)
+    )
+    if first_names & second_names:
+        return first + second
+    coarser, finer = sorted([second, first], key=count_subject_units)
+    return finer + [cell for cell in coarser if cell[1] != SUBJECT]
+
+
+def _share_subjects(name: str, sides: Sequence[Sequence[Observation]], markers: set[str]) -> bool:
+    named = []
+    for side in sides:
+        events = (event for part in side for event in part.events if event.label not in markers)
+        if {event.subject for event in events} == {""}:
+            return False
+        named.append({*list_subjects(side)}.union(*(part.scheme.subjects for part in side)) - {""})
+    if all(named) and named[0].isdisjoint(named[1]):
+        both = " and ".join(listed(sorted(names), 3) for names in named)
+        log.warning(f"{name}: no subject in common ({both}), so subjects are ignored")
+    return not named[0].isdisjoint(named[1])
+
+
+def _keep_reviewed(recordings: list[_ScoredSides]) -> tuple[list[_ScoredSides], list[str]]:
+    """Leave out a review's unmarked time, in which a model would stand in for the reviewer."""
+    studies = [[recording.sides[index] for recording in recordings] for index in (0, 1)]
+    sources = [{row.source for side in study for row in side.observed.rows} for study in studies]
+    are_reviews = [
+        any(part.review for side in study for part in side.observations) for study in studies
+    ]
+    validates_model = {Source.ANNOTATED} in sources and {Source.DETECTED} in sources
+    if validates_model or not any(are_reviews):
+        return recordings, []
+    reviewed = []
+    for recording in recordings:
+        sides = [
+            side._replace(observed=side.observed.select(BY_PERSON)) if is_review else side
+            for side, is_review in zip(recording.sides, are_reviews, strict=True)
+        ]
+        reviewed.append(recording._replace(sides=sides))
+    compared, total = _measure_common_time(reviewed), _measure_common_time(recordings)
+    note = (
+        f"A review is compared only where it is marked: {compared / 60:.1f} of "
+        f"{total / 60:.1f} minutes ({100 * compared / (total or 1):.0f} %)."
+    )
+    return reviewed, [note]
+
+
+def _measure_common_time(recordings: Sequence[_ScoredSides]) -> float:
+    return sum(
+        length_of(shared(first.observed.time(), second.observed.time()))
+        for _, (first, second), _ in recordings
+    )
+
+
+def _pairs(recordings: Sequence[_ScoredSides]) -> tuple[list[Pair], dict[str, set[str]]]:
+    """Return a pair for each recording and subject, and the behaviours left out by recording."""
+    pairs, left_out = [], dict[str, set[str]]()
+    labels = {
+        row.label for _, sides, _ in recordings for side in sides for row in side.observed.rows
+    }
+    for name, sides, is_pooled in recordings:
+        _warn_of_subjects(name, sides, is_pooled)
+        subjects = sorted({subject for side in sides for subject in side.observed.subjects})
+        for subject in [None] if is_pooled else subjects:
+            pair, uncompared = _pair(sides, subject, labels)
+            pairs.append(pair._replace(video=name, group=sides[0].group or sides[1].group))
+            if uncompared:
+                left_out.setdefault(name, set()).update(uncompared)
+    return pairs, left_out
+
+
+def _warn_of_left_out(pairs: Sequence[Pair], left_out: Mapping[str, set[str]]) -> None:
+    compared = {pair.video for pair in pairs if pair.observed}
+    if videos := sorted({pair.video for pair in pairs} - compared):
+        log.warning(f"{listed(videos, 5)}: left out, since no time is observed in both files")
+    if videos := sorted(compared & left_out.keys()):
+        labels = listed(sorted({label for video in videos for label in left_out[video]}))
+        log.warning(f"{listed(videos, 5)}: compared without what only one file observes: {labels}")
+
+
+def _warn_of_subjects(name: str, sides: Sequence[ScoredRecording], is_pooled: bool) -> None:
+    if is_pooled:
+        labels = {event.label for side in sides for event in side.events}
+        if any(side.observed.is_partly_observed(label) for side, label in product(sides, labels)):
+            log.warning(f"{name}: subjects are pooled, also where only some were observed")
+        return
+    first, second = ({event.subject for event in side.events} - {""} for side in sides)
+    if in_one_file := (first ^ second).intersection(*(side.observed.subjects for side in sides)):
+        log.warning(
+            f"{name}: only one file has events of {listed(sorted(in_one_file), 3)}, so these count "
+            "as missed by the other. Check the spelling of the subjects"
+        )
+
+
+def _pair(
+    sides: Sequence[ScoredRecording], subject: str | None, labels: Collection[str]
+) -> tuple[Pair, set[str]]:
+    """Return a subject's events where both files observe it, and the behaviours never compared."""
+
+    def common_time(label: str) -> list[Span]:
+        if subject is None:
+            return shared(*(side.observed.time_together(label) for side in sides))
+        return shared(*(side.observed.time(subject, label) for side in sides))
+
+    spans = defaultdict(list, {label: common_time(label) for label in labels})
+    observed = merged(chain(*spans.values()))
+    clipped, left_out = [], set()
+    for side in sides:
+        events = [event for event in side.events if subject in (None, event.subject)]
+        clipped.append([part for e in events for part in within([e], spans[e.label], True)])
+        uncompared = {event.label for event in events if not spans[event.label]}
+        left_out |= {f"{subject}: {label}" if subject else label for label in uncompared}
+    narrower = {label: spans[label] for label in labels if spans[label] != observed}
+    return Pair(clipped[0], clipped[1], observed, narrower, subject=subject or ""), left_out

@@ -1,0 +1,86 @@
+"""The columns of a training's annotations that can name its folds and independent units."""
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from pipelines.data.own.recordings import AnnotatedDataset, Recording
+from pipelines.io.errors import ConfigError, listed
+from pipelines.labs.observations.independence import (
+    BORIS_OBSERVATION,
+    GROUP,
+    SUBJECT,
+    VIDEO,
+    Cell,
+    check_column,
+    find_units,
+    is_placeholder,
+    list_columns,
+    list_observation_cells,
+)
+
+
+def list_extra_cells(dataset: AnnotatedDataset) -> Iterator[Cell]:
+    """Yield what a `Recording` omits: variables, and subjects that are not named like its own."""
+    for recording in dataset.recordings:
+        if not (source := dataset.sources.get(recording.path)):
+            continue
+        yield from list_observation_cells(recording.path, source.observations)
+        subjects = set[str]()
+        for observation in source.observations:
+            subjects |= observation.stated_subjects
+            for values in observation.variables.values():
+                yield from ((recording.path, name, value) for name, value in values.items())
+        if subjects != _list_subjects(recording):
+            yield from ((recording.path, SUBJECT, subject) for subject in subjects)
+
+
+def list_all_cells(dataset: AnnotatedDataset) -> list[Cell]:
+    cells = [*list_extra_cells(dataset)]
+    named = {video for video, column, _ in cells if column == SUBJECT}
+    groups = {one.group for one in dataset.recordings if one.group != one.path}
+    for recording in dataset.recordings:
+        if recording.group in groups:
+            cells.append((recording.path, GROUP, recording.group))
+        if recording.path not in named:
+            cells += [(recording.path, SUBJECT, name) for name in _list_subjects(recording)]
+    return cells
+
+
+def check_dataset_column(independent: str, dataset: AnnotatedDataset, setting: str) -> None:
+    check_column(independent, list_columns(list_all_cells(dataset)), setting)
+
+
+def group_by_column(
+    column: str, dataset: AnnotatedDataset, setting: str
+) -> tuple[list[Recording], list[str]]:
+    """Return the training recordings, in one group if they share a value; and warnings."""
+    check_dataset_column(column, dataset, setting)
+    recordings = [recording for recording in dataset.recordings if recording.has_annotations]
+    cells = [*list_all_cells(dataset), *dataset.answer_cells]
+    units = find_units((recording.path for recording in recordings), cells, column)
+    if len({units.by_video[recording.path] for recording in recordings if recording.events}) < 2:
+        raise ConfigError(
+            f"{setting}: expected events in two or more sets of recordings that share no {column}, "
+            "found one. Annotate others, or choose another column, such as one that names only the "
+            "focal animal"
+        )
+    warnings = [*filter(None, [units.describe_assumption()])]
+    with_value = {
+        video
+        for video, name, value in cells
+        if name.casefold() == column.casefold() and not is_placeholder(value)
+    }
+    lacking = sorted(units.by_video.keys() - with_value)
+    if lacking and column.casefold() not in (VIDEO, BORIS_OBSERVATION):
+        warnings.append(
+            f"No value of {column} for {listed(lacking, 5)}, so each is a group of its own. If it "
+            "belongs with other recordings, the scores are optimistic: give the value in its "
+            f"annotations, or in a column {column} of its answers"
+        )
+    return [replace(one, group=units.by_video[one.path]) for one in recordings], warnings
+
+
+def _list_subjects(recording: Recording) -> set[str]:
+    tracked = recording.tracks.subjects if recording.tracks else ()
+    return {*tracked, *(event.subject for event in recording.events)} - {""}

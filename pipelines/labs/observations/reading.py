@@ -1,0 +1,192 @@
+"""Turn a study into the recordings and classes of a time budget."""
+
+import logging
+from collections.abc import Callable, Sequence
+from itertools import chain
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.io.errors import RECORDING_ERRORS, DatasetError, did_you_mean, listed, option
+from pipelines.labs.annotations.assumptions import Assumption, reporting_assumptions
+from pipelines.labs.annotations.observation import Observation, behaviour_of
+from pipelines.labs.annotations.observed_table import (
+    list_subjects,
+)
+from pipelines.labs.annotations.sheets import EventFile
+from pipelines.labs.annotations.skipped import Skipped, name_animal
+from pipelines.labs.annotations.table_names import recording_name
+from pipelines.labs.observations.scored_recording import ScoredRecording
+from pipelines.labs.observations.subjects import (
+    add_subjects,
+    find_markers,
+    find_subjectless,
+    report_marker_subjects,
+    score_animals,
+)
+from pipelines.labs.observations.trials import (
+    Trial,
+    find_trials,
+    report_changing_animals,
+    report_split_observations,
+)
+from pipelines.labs.observations.variables import ADD_EMPTY, VariableTable
+from pipelines.labs.studies.study import Study, StudySource, read_study
+from pipelines.labs.studies.study_time import Duration, measure_duration, place_on_timeline
+from pipelines.labs.tracks.settings_review import review_settings
+from pipelines.labs.tracks.unused_files import why_unread
+from pipelines.video.tracker_names import is_track_file
+from pipelines.video.video_names import matching_names
+
+log = logging.getLogger(__name__)
+
+
+class BudgetInput(NamedTuple):
+    recordings: list[ScoredRecording]
+    skipped: Skipped
+    assumptions: Sequence[Assumption]
+    classes: Sequence[str]
+    selected: Sequence[str]  # the videos that get rows
+    table: VariableTable | None = None
+
+
+def read_observations(
+    source: StudySource,
+    zeros: str = "companions",
+    select: Callable[[list[str]], list[str]] = list,
+    variables: EventFile | None = None,
+    trial: str = "",
+) -> BudgetInput:
+    """Read the recordings whose length is known, and warn of what was assumed.
+
+    There are no warnings about the videos that `select` leaves out. Videos that share a value of
+    the column `trial` become one recording, which is selected if any of them is.
+    """
+    study = read_study(source)
+    with reporting_assumptions(study.assumptions) as assumptions:
+        if not study.recordings:
+            raise DatasetError(
+                f"{source.path}: expected events of one or more recordings, found none"
+            )
+        durations, unusable = _measure_durations(study, source, assumptions)
+        _check_any_usable(bool(durations), unusable, source)
+        by_video = {
+            duration.name: place_on_timeline(
+                study.recordings[name].observations, duration, assumptions
+            )
+            for name, duration in durations.items()
+        }
+        assumptions += _report_unnamed(study, source)
+        classes = _list_classes([*chain(*by_video.values())])
+        table = VariableTable(variables, [*by_video]) if variables else None
+        if trial:
+            unplaced = {name: study.recordings[name].observations for name in unusable}
+            trials, skipped = find_trials(
+                trial, by_video, unplaced, table, source.videos, assumptions
+            )
+            _check_any_usable(bool(trials), skipped, source)
+            unusable |= skipped
+            scored = _score_trials(trials, classes, zeros, assumptions)
+            assumptions += chain(*map(report_changing_animals, scored))
+        else:
+            assumptions += report_split_observations(chain(*by_video.values()))
+            scored = _score([*by_video.values()], classes, zeros, assumptions)
+        name_of = {video: recording.video for recording in scored for video in recording.videos}
+        selected = dict.fromkeys(name_of[video] for video in select([*name_of]))
+        excluded = {video for video, name in name_of.items() if name not in selected}
+        assumptions[:] = [note for note in assumptions if note.where not in excluded]
+    return BudgetInput(
+        scored, {**study.skipped, **unusable}, assumptions, classes, [*selected], table
+    )
+
+
+def _check_any_usable(has_any: bool, unusable: Skipped, source: StudySource) -> None:
+    if not has_any:
+        reason = next(iter(unusable.values()))
+        raise DatasetError(f"{source.path}: {listed([*unusable], 5)}: {reason}")
+
+
+def _score_trials(
+    trials: Sequence[Trial], classes: Sequence[str], zeros: str, assumptions: list[Assumption]
+) -> list[ScoredRecording]:
+    scored = _score([trial.join() for trial in trials], classes, zeros, assumptions)
+    return [
+        recording._replace(parts=trial.parts, observations=[*chain(*trial.by_video.values())])
+        for recording, trial in zip(scored, trials, strict=True)
+    ]
+
+
+def _score(
+    recordings: Sequence[Sequence[Observation]],
+    classes: Sequence[str],
+    zeros: str,
+    assumptions: list[Assumption],
+) -> list[ScoredRecording]:
+    scored, markers = [], find_markers(recordings)
+    assumptions += report_marker_subjects(recordings)
+    for observations in add_subjects(recordings, zeros, assumptions):
+        animals = list_subjects(observations)
+        subjectless = find_subjectless(observations, markers, assumptions)
+        recording = score_animals(observations, classes, animals, subjectless, markers)
+        scored.append(recording)
+        text = "no rows, since no behaviour was observed for this animal"
+        assumptions += (
+            Assumption("subject", text, name_animal(recording.video, animal))
+            for animal in sorted({*animals} - {"", *recording.observed.subjects})
+        )
+    return scored
+
+
+def report_duration(duration: Duration | None, assumptions: list[Assumption]) -> None:
+    """Report a doubtful source of a duration. Training needs recordings, and reviews its tracks."""
+    if duration and not duration.path:
+        text = "the video was not found; its length is from the event file"
+        assumptions.append(Assumption("time", text, duration.name))
+    elif duration and duration.path and is_track_file(duration.path):
+        assumptions += (Assumption("time", text) for text in review_settings(duration.path))
+
+
+def _measure_durations(
+    study: Study, source: StudySource, assumptions: list[Assumption]
+) -> tuple[dict[str, Duration], dict[str, str]]:
+    """Return the durations by recording, and why the other recordings have none."""
+    durations, unusable = {}, {}
+    for name, recording in study.recordings.items():
+        try:
+            if duration := measure_duration([recording], assumptions):
+                report_duration(duration, assumptions)
+                durations[name] = duration
+                continue
+            hint = did_you_mean(Path(name).name, (Path(video).name for video in source.videos))
+            remedy = "Correct its name"
+            if name == recording_name(recording.files[0]):
+                remedy = (
+                    f"If {recording.files[0]} has a column for the videos, call that column video. "
+                    "Otherwise name the file after its video"
+                )
+            problem = f"it was not found{hint}. {remedy}, or give its folder in {option('videos')}"
+            if reason := why_unread(recording.files[0].parent / name):
+                problem = f"it was not found, and {reason}"
+        except RECORDING_ERRORS as error:
+            problem = f"it can't be used ({error})"
+        unusable[name] = f"a time budget needs the length of the video, but {problem}"
+    return durations, unusable
+
+
+def _report_unnamed(study: Study, source: StudySource) -> list[Assumption]:
+    """Report the given videos that the study does not name."""
+    skipped_videos = (video for _, video in matching_names(study.skipped, source.videos))
+    named = {Path(name).resolve() for name in (*study.recordings, *skipped_videos)}
+    text = f"left out, since {source.path} does not name it. If it has no events, {ADD_EMPTY}"
+    unnamed = [video for video in source.videos if Path(video).resolve() not in named]
+    return [Assumption("video", text, video) for video in unnamed]
+
+
+def _list_classes(observations: Sequence[Observation]) -> list[str]:
+    """Return a time budget's classes: those with events, and those that a detector looked for."""
+    labels = {event.label for observation in observations for event in observation.events}
+    coded = {*map(behaviour_of, labels)}
+    schemes = {observation.scheme for observation in observations}
+    labels |= {label for scheme in schemes for label in scheme.behaviours - scheme.unused - coded}
+    if unused := sorted({label for scheme in schemes for label in scheme.unused} - labels - coded):
+        log.warning(f"No rows for behaviours without any event: {listed(unused)}")
+    return sorted(labels)

@@ -1,0 +1,79 @@
+"""A recording as budgets and figures read it: its events, and the table of what was observed."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
+from typing import NamedTuple
+
+from pipelines.labs.annotations.intervals import Span, seconds, shared, within
+from pipelines.labs.annotations.observation import Observation
+from pipelines.labs.annotations.observed_table import ObservedTable, Source, tabulate_observed
+from pipelines.labs.annotations.timed_events import Event, PlacedVideo
+from pipelines.labs.studies.precedence import collect_events
+
+# Times are rounded, so a review of a whole recording may end this much too early.
+ROUNDING_SECONDS = 0.01
+
+
+class ScoredRecording(NamedTuple):
+    video: str
+    seconds: float
+    events: Sequence[Event]
+    observed: ObservedTable
+    group: str = ""
+    split_bouts: Sequence[Event] = ()  # as in `Chapter`
+    observations: Sequence[Observation] = ()  # only for their files, searches and variables
+    # The videos of a declared trial. Its `observations` keep the names and times of these.
+    parts: Sequence[PlacedVideo] = ()
+
+    @classmethod
+    def of(
+        cls,
+        observations: Sequence[Observation],
+        labels: Iterable[str],
+        subjects: Sequence[str] = (),
+    ) -> "ScoredRecording":
+        """Combine a recording's observations, which are in seconds; see `tabulate_observed`."""
+        return cls(
+            observations[0].video,
+            observations[0].seconds,
+            collect_events(observations),
+            tabulate_observed(observations, labels, subjects),
+            next((part.group for part in reversed(observations) if part.group), ""),
+            [bout for part in observations for bout in part.chapter.split_bouts],
+            observations,
+        )
+
+    @property
+    def videos(self) -> list[str]:
+        return [part.video for part in self.parts] or [self.video]
+
+    def list_stated_subjects(self) -> set[str]:
+        """Return the subjects that have events or are listed, but not those that only get zeros."""
+        stated = set[str]().union(*(part.stated_subjects for part in self.observations))
+        return stated.intersection(self.observed.subjects)
+
+    def clipped(
+        self, spans: Mapping[str, Sequence[Span]], sources: Sequence[Source]
+    ) -> "ScoredRecording":
+        """Keep the time and the events that `sources` observed within each class's intervals."""
+        table = ObservedTable(
+            row._replace(intervals=intervals)
+            for row in self.observed.select(sources).rows
+            if (intervals := shared(row.intervals, spans.get(row.label, ())))
+        )
+        time_of = cache(table.time)
+        events = [
+            piece
+            for event in self.events
+            for piece in within([event], time_of(event.subject, event.label), is_closed=True)
+        ]
+        return self._replace(events=events, observed=table)
+
+    @property
+    def unreviewed(self) -> list[Span]:
+        """The time in which only a model looked for some behaviour."""
+        return self.observed.time(sources=[Source.DETECTED])
+
+    @property
+    def needs_review(self) -> bool:
+        return seconds(self.unreviewed) > ROUNDING_SECONDS

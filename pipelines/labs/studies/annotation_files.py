@@ -1,0 +1,106 @@
+"""List and read the annotation files of a study, each on its own."""
+
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.io.errors import ConfigError, DatasetError
+from pipelines.labs.annotations.answers import ANSWERS, has_answers
+from pipelines.labs.annotations.assumptions import describe_assumptions
+from pipelines.labs.annotations.event_files import format_of, read_file
+from pipelines.labs.annotations.observation import Annotations, Readings
+from pipelines.labs.annotations.other_programs import PREDICTED, Unread, why_not_read
+from pipelines.labs.annotations.sheets import EventFile
+from pipelines.labs.annotations.table_names import PREDICTIONS, recording_name
+from pipelines.labs.tracks.track_files import without_track_files
+from pipelines.settings.datasets import CsvOptions
+from pipelines.video import simba_project
+from pipelines.video.video_files import VIDEOS, NamedFiles, files_below, input_files
+
+USUAL_TABLE = CsvOptions(root=".").annotations
+
+
+class StudyFiles(NamedTuple):
+    readings: Readings
+    unread: Mapping[Path, Unread] = {}
+    invalid: Sequence[str] = ()  # the errors of files that are left out
+    table: Path = Path()  # the file that is preferred to all others
+
+
+def list_files(path: Path) -> list[Path]:
+    """Return a file itself, or those of a folder that may have annotations.
+
+    The workflow's outputs are left out, unless the folder is one of them.
+    """
+    if not path.is_dir():
+        return [path] if path.is_file() else []
+    return without_track_files(sorted([*input_files(path)] or files_below(path)))
+
+
+def is_answers_table(path: Path) -> bool:
+    return path.name == ANSWERS and has_answers(EventFile(path))
+
+
+def read_files(
+    path: Path, open_file: Callable[[Path], EventFile], is_for_training: bool
+) -> StudyFiles:
+    """Read a file or folder.
+
+    Training leaves out invalid files, except for the preferred table, and other programs'
+    predictions. A total must not lack a file, so an invalid one is otherwise an error.
+    """
+    if path.suffix.lower() in VIDEOS.extensions and not path.is_dir():
+        raise ConfigError(
+            f"{path}: expected a file with events, found a video. `motion find` writes its events"
+        )
+    if path.is_file():
+        return StudyFiles({path: read_file(open_file(path))}, table=path)
+    table = Path(NamedFiles().find(str(path / USUAL_TABLE)) or path / USUAL_TABLE)
+    readings, unread, invalid = {}, {}, []
+    for file in list_files(path):
+        try:
+            if is_for_training and is_answers_table(file):
+                continue
+            content = _read_in_folder(open_file(file), path)
+        except DatasetError as error:
+            if file == table or not is_for_training:
+                raise
+            invalid.append(str(error))
+            continue
+        if isinstance(content, Annotations):
+            readings[file] = content
+        elif content:
+            unread[file] = content
+    if readings or is_for_training:
+        return StudyFiles(readings, unread, invalid, table)
+    return _read_predictions(path, unread, open_file)
+
+
+def _read_predictions(
+    folder: Path, unread: Mapping[Path, Unread], open_file: Callable[[Path], EventFile]
+) -> StudyFiles:
+    """Read other programs' predictions, which are what was asked for if there is nothing else."""
+    predictions = [file for file, reason in unread.items() if reason == PREDICTED]
+    if not predictions:
+        hints = describe_assumptions(reason.report(file) for file, reason in unread.items())
+        problem = f"{folder}: expected a file with events, or a folder of them, found none"
+        raise ConfigError("\n".join([problem, *hints]))
+    return StudyFiles(
+        {file: read_file(open_file(file)) for file in predictions},
+        {file: reason for file, reason in unread.items() if reason != PREDICTED},
+    )
+
+
+def _read_in_folder(file: EventFile, folder: Path) -> Annotations | Unread | None:
+    """Return a file's annotations, or why they are not read; None if it is unlikely to have any."""
+    path = file.path
+    # SimBA's own predictions are read only if the user has named their folder.
+    if path.parent.name == simba_project.PREDICTED and path.parent != folder:
+        return None
+    if not (file_format := format_of(file)):
+        return why_not_read(path)
+    reading = read_file(file, file_format)
+    # DeepEthogram writes day1_predictions.csv for day1.mp4, in the format of a person's labels.
+    if PREDICTIONS.search(path.stem) and recording_name(path) in reading.videos:
+        return PREDICTED
+    return reading

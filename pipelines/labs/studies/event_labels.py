@@ -1,0 +1,281 @@
+"""Reading and editing a recording's event table from the labelling interface."""
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+import msgspec
+
+from pipelines.io.atomic import check_unedited, update_file, write_bytes
+from pipelines.io.csv_rows import CsvRow, Form, Table, csv_bytes, read_table
+from pipelines.io.errors import DatasetError, listed
+from pipelines.io.file_identity import digest_if_present, digest_of
+from pipelines.io.system import absolute, relative
+from pipelines.labs.annotations.annotation_table import is_generated, record_path
+from pipelines.labs.annotations.event_table import (
+    list_unused_columns,
+    read_event_table,
+    table_events,
+    time_units,
+)
+from pipelines.labs.annotations.observation import Annotations, Observation
+from pipelines.labs.annotations.review_table import (
+    CLASSES,
+    DISMISSED,
+    STATUS,
+    decode_classes,
+    encode_classes,
+)
+from pipelines.labs.annotations.time_cells import decimal_mark
+from pipelines.labs.annotations.timed_events import NOTHING, Event, checked, seconds_text
+from pipelines.labs.annotations.variable_columns import is_missing_value, read_variable_columns
+from pipelines.labs.studies.study_videos import VideoMatcher, is_same_entry
+from pipelines.video.video_files import path_cell
+
+COLUMNS = ("video", "start", "end", "label")
+Values = dict[str, str]
+MarkClasses = frozenset[str] | None  # A mark without a list holds for all classes.
+# The end of a background row without times. JSON has no infinity.
+OPEN_END = 1e9
+
+
+class Entry(msgspec.Struct, forbid_unknown_fields=True):
+    """A row as the editor has it."""
+
+    start: float
+    end: float
+    label: str
+    subject: str = ""
+    cells: Values = {}  # of the other columns
+
+    @property
+    def event(self) -> Event:
+        """The event as it is written, to the millisecond."""
+        return Event(round(self.start, 3), round(self.end, 3), self.label, self.subject)
+
+
+Row = tuple[Entry, Values]
+
+
+class EventTable:
+    """An event table, which need not exist yet. It is parsed again only if its file has changed.
+
+    Its recordings are below `root`, as in training, unless it lists those that were `searched`.
+    """
+
+    _table: Table  # As last read or written.
+
+    def __init__(
+        self, path: Path, root: Path, searched: Sequence[str] = (), moved_videos: Sequence[str] = ()
+    ) -> None:
+        self.path, self._root, self._searched = path, root, searched
+        self._matcher = VideoMatcher(root, moved_videos, is_confined=not searched)
+        self._digest: str | None = None
+        self._rows: list[Row] = []
+        self._videos: dict[str, Path] = {}  # by their names in the table
+
+    def find_videos(self) -> dict[str, Path]:
+        self._refresh()
+        return self._videos
+
+    def list_entries(self, video: Path) -> list[Entry]:
+        names = self._list_names(video)
+        return [entry for entry, values in self._rows if values["video"] in names]
+
+    def read(self, video: Path) -> list[Event]:
+        return [entry.event for entry in self.list_entries(video)]
+
+    def list_classes(self) -> set[str]:
+        self._refresh()
+        return {entry.label for entry, _ in self._rows} - {NOTHING}
+
+    def list_marks(self) -> list[tuple[str, MarkClasses]]:
+        """Return the recording and the classes of each mark."""
+        self._refresh()
+        marks = (values for entry, values in self._rows if _is_mark(entry))
+        return [(values["video"], self._read_classes(values)) for values in marks]
+
+    def edit_marks(self, change: Callable[[MarkClasses], MarkClasses]) -> None:
+        """Change the classes of the marks of all recordings, in one write."""
+
+        def change_row(row: Row) -> Row:
+            entry, values = row
+            if not _is_mark(entry) or (classes := change(self._read_classes(values))) is None:
+                return row
+            return _with_cells(row, {CLASSES: encode_classes(classes)})
+
+        def rewrite() -> None:
+            if any(change(classes) != classes for _, classes in self.list_marks()):
+                self._write([*map(change_row, self._rows)], [CLASSES])
+
+        update_file(self.path, rewrite)
+
+    def add_class_lists(self, classes: frozenset[str]) -> None:
+        """Give each recording with events but no mark an empty one, which lists its classes."""
+
+        def rewrite() -> None:
+            marked = {video for video, _ in self.list_marks()}
+            annotated = {values["video"] for entry, values in self._rows if entry.label != NOTHING}
+            mark = Entry(0, 0, NOTHING, cells={CLASSES: encode_classes(classes)})
+            if rows := [(mark, self._format(mark, video)) for video in sorted(annotated - marked)]:
+                self._write([*self._rows, *rows], [CLASSES])
+
+        update_file(self.path, rewrite)
+
+    def _read_classes(self, values: Values) -> MarkClasses:
+        return decode_classes(values.get(CLASSES, ""), str(self.path))
+
+    def edit(self, video: Path, removed: Sequence[Entry], added: Sequence[Entry]) -> None:
+        """Replace some rows of a video in one write, and preserve all others."""
+        update_file(self.path, lambda: self._edit(video, removed, added))
+
+    def _edit(self, video: Path, removed: Sequence[Entry], added: Sequence[Entry]) -> None:
+        names = self._list_names(video) or [path_cell(self._name_video(video))]
+        pending, position = Counter(entry.event for entry in removed), len(self._rows)
+        rows: list[Row] = []
+        old_rows: list[Row] = []
+        for entry, values in self._rows:
+            if values["video"] in names and pending[entry.event]:
+                pending[entry.event] -= 1
+                position = len(rows)
+                old_rows.append((entry, values))
+            else:
+                rows.append((entry, values))
+        if pending.total():
+            raise DatasetError(f"{self.path}: this event was changed elsewhere. Reload this page.")
+        new_rows = [(entry, self._format(entry, names[0])) for entry in added]
+        shared_columns = self._list_shared_columns() if old_rows else []
+        if {entry.subject for entry in added}.isdisjoint(entry.subject for entry in removed):
+            # An event that goes to another animal leaves the first one's variables behind.
+            new_rows = [_with_cells(row, dict.fromkeys(shared_columns, "")) for row in new_rows]
+        rows[position:position] = new_rows
+        self._keep_shared_cells(rows, old_rows, shared_columns)
+        filled = (name for _, values in new_rows for name, text in values.items() if text)
+        self._write(rows, [*filled])
+        self._videos[names[0]] = video
+
+    def _write(self, rows: list[Row], needed_columns: Sequence[str]) -> None:
+        columns = [*dict.fromkeys([*self._table.columns, *needed_columns])]
+        content = csv_bytes(columns, (values for _, values in rows), self._table.form)
+        check_unedited(self.path, self._digest or "")
+        write_bytes(self.path, content)
+        record_path(self.path).unlink(missing_ok=True)  # of a blank table of clips
+        self._rows, self._digest = rows, digest_of(content)
+        self._table = self._table._replace(columns=columns)
+
+    def _list_shared_columns(self) -> list[str]:
+        """Return the columns that describe a recording or an animal, and not an event."""
+        shared_columns = ["group"] if "group" in self._table.columns else []
+        for column in list_unused_columns(self._table):
+            rows = [CsvRow(0, values) for _, values in self._rows if values.get(column)]
+            variables, _ = read_variable_columns(
+                self.path, self._table._replace(rows=rows), [column]
+            )
+            if variables:
+                shared_columns.append(column)
+        return shared_columns
+
+    def _keep_shared_cells(self, rows: list[Row], old_rows: list[Row], columns: list[str]) -> None:
+        """Move a group or a variable that only a removed row gave to another of `rows`.
+
+        If the recording or animal has none left, a background row of no length holds it.
+        """
+        cells = {
+            (values["video"], entry.subject, column): values[column]
+            for entry, values in old_rows
+            for column in columns
+            if not is_missing_value(values.get(column, ""))
+        }
+        for (video, subject, column), text in cells.items():
+            indices = [
+                index
+                for index, (entry, values) in enumerate(rows)
+                if values["video"] == video and (column == "group" or entry.subject == subject)
+            ]
+            if not indices:
+                entry = Entry(0, 0, NOTHING, "" if column == "group" else subject, {column: text})
+                rows.append((entry, self._format(entry, video)))
+            elif all(is_missing_value(rows[index][1].get(column, "")) for index in indices):
+                rows[indices[0]] = _with_cells(rows[indices[0]], {column: text})
+
+    def _format(self, entry: Entry, video: str) -> Values:
+        event = checked(entry.event, str(self.path))
+        start, end = (seconds_text(time).replace(".", self._decimal_mark) for time in event[:2])
+        if event[:2] == (0, OPEN_END):
+            start = end = ""
+        return entry.cells | {
+            "video": video,
+            "start": start,
+            "end": end,
+            "label": event.label,
+            "subject": event.subject,
+        }
+
+    def _list_names(self, video: Path) -> list[str]:
+        return [name for name, path in self.find_videos().items() if is_same_entry(path, video)]
+
+    def _name_video(self, video: Path) -> str:
+        """Return its path from the table if it is below that, or else from the root."""
+        is_below_table = Path(absolute(video)).is_relative_to(absolute(self.path.parent))
+        return relative(video, self.path.parent if is_below_table else self._root)
+
+    def _refresh(self) -> None:
+        digest = digest_if_present(self.path)
+        if digest == self._digest:
+            return
+        self._table = table = read_editable(self.path)
+        self._rows = read_rows(self.path, table)
+        marks = {decimal_mark(row.values[name]) for row in table.rows for name in ("start", "end")}
+        self._decimal_mark = "," if "," in marks else "."
+        names = {*self._searched, *(row.values["video"] for row in table.rows)}
+        matches = self._matcher.match({self.path: Annotations([*map(Observation, names)])})
+        self._videos = {name: path for (_, name), path in sorted(matches.paths.items())}
+        self._digest = digest
+
+
+def read_rows(path: Path, table: Table) -> list[Row]:
+    pairs = zip(table_events(path, table), table.rows, strict=True)
+    return [(_make_entry(event, row.values), row.values) for event, row in pairs]
+
+
+def _is_mark(entry: Entry) -> bool:
+    if entry.label != NOTHING or entry.cells.get(STATUS, "").casefold() == DISMISSED:
+        return False
+    return entry.start < entry.end or bool(entry.cells.get(CLASSES))
+
+
+def _with_cells(row: Row, cells: Values) -> Row:
+    entry, values = row
+    return msgspec.structs.replace(entry, cells=entry.cells | cells), values | cells
+
+
+def _make_entry(event: Event, values: Values) -> Entry:
+    label = NOTHING if event.label.casefold() == NOTHING else event.label
+    cells = {name: text for name, text in values.items() if name not in (*COLUMNS, "subject")}
+    return Entry(event.start, min(event.end, OPEN_END), label, event.subject, cells)
+
+
+def is_blank_clip_table(path: Path) -> bool:
+    """Return whether the interface for clips wrote a table, and nothing has been entered."""
+    if not is_generated(path):
+        return False
+    rows = read_table(path).rows
+    return not any(text for row in rows for name, text in row.values.items() if name != "video")
+
+
+def read_editable(path: Path) -> Table:
+    """Read an event table whose times the editor can write; a missing one is empty."""
+    if not path.exists() or is_blank_clip_table(path):
+        return Table([*COLUMNS], [], Form())
+    table = read_event_table(path)
+    if "end" not in table.columns:
+        raise DatasetError(
+            f"{path}: expected columns {', '.join(COLUMNS)}, found {', '.join(table.columns)}; "
+            "give each event's end instead of its duration"
+        )
+    if units := {*time_units(table).values()} - {"seconds"}:
+        raise DatasetError(
+            f"{path}: expected times in seconds, found numbers of {listed(sorted(units))}; "
+            "convert them to seconds and name the columns start and end"
+        )
+    return table

@@ -1,0 +1,260 @@
+"""Read a study: from annotation files in any format to each recording's checked observations.
+
+`motion train`, `label`, `ask`, `budget` and `compare` all start here. No video is opened unless
+formats with different time units meet, so that planning stays fast; `study_time` does the rest.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from fnmatch import fnmatchcase
+from functools import partial
+from itertools import chain
+from os.path import realpath
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.io.errors import ConfigError, did_you_mean, listed, option, warn_of_unused
+from pipelines.io.system import command_line
+from pipelines.labs.annotations.assumptions import Assumption
+from pipelines.labs.annotations.event_files import STUDY_STEPS
+from pipelines.labs.annotations.intervals import ALWAYS
+from pipelines.labs.annotations.observation import (
+    Annotations,
+    Observation,
+    Readings,
+    StudyRecording,
+)
+from pipelines.labs.annotations.other_programs import UNNAMED, Unread
+from pipelines.labs.annotations.search_record import digest_events
+from pipelines.labs.annotations.sheets import EventFile
+from pipelines.labs.annotations.skipped import Skipped
+from pipelines.labs.annotations.study_steps import Observations, Selection
+from pipelines.labs.annotations.table_names import recording_name
+from pipelines.labs.studies.annotation_files import StudyFiles, read_files
+from pipelines.labs.studies.precedence import drop_searches_with_review, keep_reviewed
+from pipelines.labs.studies.search_tables import add_decisions, report_changed_recordings
+from pipelines.labs.studies.study_recordings import combine_files, drop_lookalikes
+from pipelines.labs.studies.study_videos import Matches, RecordingIndex, VideoMatcher
+
+
+class StudySource(NamedTuple):
+    path: Path  # an annotation file or a folder of them, or the name of `annotations` in messages
+    selection: Selection = Selection()
+    frame_rate: float = 24.0  # of a Label Studio project
+    videos: Sequence[str] = ()  # recordings that have moved
+    # For training, the folder of all recordings. Annotations of others are left out, and so are
+    # invalid files. Without it, a recording needs no video, and an invalid file is an error.
+    dataset: Path | None = None
+    annotations: Annotations | None = None  # the content, if it is in memory
+
+
+class Study(NamedTuple):
+    recordings: Mapping[str, StudyRecording]  # the annotated ones, sorted by name
+    assumptions: Sequence[Assumption]
+    skipped: Skipped  # recordings that `motion find` could not search, or with invalid annotations
+    missing: Mapping[Path, set[str]]  # the names in each file that fit no recording
+    unread: Mapping[Path, Unread]  # files that may have annotations in a form that we don't read
+    invalid: Sequence[str]  # the errors of the files that a dataset leaves out
+    dataset_index: RecordingIndex  # all recordings of a dataset, annotated or not
+
+
+def read_study(source: StudySource) -> Study:
+    """Read a study's files, find their recordings, and combine the observations of each.
+
+    Raises:
+        PipelineError: If a file is invalid, a video's name is ambiguous, or a selection is empty.
+    """
+    (study,) = read_studies([source])
+    return study
+
+
+def read_studies(sources: Sequence[StudySource]) -> list[Study]:
+    """Do what `read_study` does for the sides of a comparison, with common classes and subjects."""
+    all_files = [*map(_read_source, sources)]
+    selections, on_selection = [source.selection for source in sources], list[Assumption]()
+    all_readings: Sequence[Readings] = [files.readings for files in all_files]
+    try:
+        for steps in STUDY_STEPS:
+            all_readings = steps.select(all_readings, selections, on_selection)
+    except ConfigError as error:  # What was asked for may be in an invalid file.
+        invalid = (message for files in all_files for message in files.invalid)
+        raise ConfigError("\n".join([str(error), *invalid])) from None
+    _warn_of_unused_options(sources[0], all_readings)
+    compared = [*map(_list_observations, all_readings)] if len(sources) > 1 else []
+    return [
+        _assemble(source, files._replace(readings=readings), compared, [*on_selection])
+        for source, files, readings in zip(sources, all_files, all_readings, strict=True)
+    ]
+
+
+def _warn_of_unused_options(source: StudySource, studies: Sequence[Readings]) -> None:
+    files = [reading for readings in studies for reading in readings.values()]
+    if not any(part.has_modifiers for file in files for part in file.observations):
+        warn_of_unused("since no file has modifiers", modifiers=source.selection.splits_modifiers)
+    if not source.dataset and not any(file.uses_frame_rate for file in files):
+        is_given = source.frame_rate != StudySource(source.path).frame_rate
+        warn_of_unused("since no export of Label Studio lacks a frame rate", frame_rate=is_given)
+
+
+def _read_source(source: StudySource) -> StudyFiles:
+    if source.annotations:
+        return StudyFiles({source.path: source.annotations})
+    find_video = _make_matcher(source, {}).find
+    open_file = partial(EventFile, frame_rate=source.frame_rate, find_video=find_video)
+    return read_files(source.path, open_file, is_for_training=bool(source.dataset))
+
+
+def _assemble(
+    source: StudySource,
+    files: StudyFiles,
+    compared: Sequence[Observations],
+    assumptions: list[Assumption],
+) -> Study:
+    readings = add_decisions(files.readings)
+    matcher = _make_matcher(source, readings)
+    for steps in STUDY_STEPS:
+        readings = steps.choose_videos(readings, matcher.list_files_with_video, assumptions)
+    matches = matcher.match(readings)
+    missing, unread = matches.list_unmatched(readings), {**files.unread}
+    if source.dataset:
+        unread |= {file: UNNAMED for file in missing if missing[file] == {recording_name(file)}}
+    assumptions += [*_report_files(readings, unread), *matches.assumptions]
+    assumptions += [*report_changed_recordings(matches.paths), *_report_emptied(readings, matches)]
+
+    observations: Observations = _place_in_recordings(readings, matches, not source.dataset)
+    observations = drop_searches_with_review(observations)
+    if source.dataset:
+        observations = [*_drop_unreviewed(observations, assumptions)]
+    for steps in STUDY_STEPS:
+        observations = steps.name_alike(observations, compared, assumptions)
+    observations = _select(drop_lookalikes(observations, assumptions), source)
+    recordings = combine_files(
+        observations,
+        {path.as_posix(): path for path in matches.paths.values()},
+        files.table,
+        source.selection.splits_modifiers,
+        assumptions,
+    )
+    skipped = _list_skipped(readings, recordings)
+    return Study(recordings, assumptions, skipped, missing, unread, files.invalid, matches.index)
+
+
+def _make_matcher(source: StudySource, readings: Readings) -> VideoMatcher:
+    """Search the dataset; else the annotations' folder, or a project that they all are part of."""
+    if source.dataset:
+        return VideoMatcher(source.dataset, is_confined=True)
+    root = source.path if source.path.is_dir() else source.path.parent
+    projects = {reading.project for reading in readings.values()}
+    project = projects.pop() if len(projects) == 1 else None
+    if project and project.resolve() in root.resolve().parents:
+        root = project.resolve() if root.is_absolute() else project
+    return VideoMatcher(root, source.videos)
+
+
+def _list_observations(readings: Readings) -> list[Observation]:
+    return [*chain(*(reading.observations for reading in readings.values()))]
+
+
+def _place_in_recordings(
+    readings: Readings, matches: Matches, keeps_missing: bool
+) -> list[Observation]:
+    """Name each observation after its recording and file, and put the preferred ones last."""
+    # A table may spell one video's name in several ways.
+    spellings = defaultdict(list)
+    for file in sorted(readings, key=lambda file: (readings[file].saved, file)):
+        for observation in _attach_search(readings[file]):
+            path = matches.paths.get((file, observation.video))
+            if path or keeps_missing:
+                video = path.as_posix() if path else observation.video.replace("\\", "/")
+                key = file, video, observation.name, observation.scheme, *observation.intervals
+                spellings[key].append(observation._replace(video=video, file=file))
+    observations = [_join(parts).clipped([ALWAYS]) for parts in spellings.values()]
+    return sorted(observations, key=lambda observation: -observation.origin)
+
+
+def _attach_search(reading: Annotations) -> Iterator[Observation]:
+    """Give a file's search to its detections, but not to observations that people have added."""
+    digests = {*reading.search.event_digests} if reading.search else set()
+    has_predicted = any(observation.is_predicted for observation in reading.observations)
+    for observation in reading.observations:
+        if reading.search and (observation.is_predicted or not has_predicted):
+            is_unedited = digest_events(observation.video, observation.events) in digests
+            observation = observation._replace(search=reading.search, is_unedited=is_unedited)
+            if is_unedited and not observation.review:
+                observation = observation.without_behaviours(observation.scheme.added)
+        yield observation
+
+
+def _drop_unreviewed(
+    observations: Observations, assumptions: list[Assumption]
+) -> Iterator[Observation]:
+    """Keep a model's own errors out of its training data."""
+    for observation in observations:
+        if observation.review and observation.review.intervals:
+            yield keep_reviewed(observation, observation.review)
+        elif observation.review or observation.is_unedited:
+            command = command_line(["motion", "label", observation.file])
+            remedy = (
+                f"Review them: {command}" if observation.file.suffix == ".csv" else "Correct them"
+            )
+            text = f"the unmarked detections in {observation.file} are not trained on. {remedy}"
+            assumptions.append(Assumption("file", text, observation.video))
+        else:
+            yield observation
+
+
+def _join(parts: Observations) -> Observation:
+    subjects = [subject for part in parts for subject in part.subjects]
+    if subjects:  # A subject with events was observed, even if it is not listed.
+        subjects += sorted(set().union(*(part.coded_subjects for part in parts)))
+    return parts[-1]._replace(
+        events=[event for part in parts for event in part.events],
+        subjects=tuple(dict.fromkeys(subjects)),
+        group=next((part.group for part in reversed(parts) if part.group), ""),
+        variables=dict(chain(*(part.variables.items() for part in parts))),
+    )
+
+
+def _select(observations: Observations, source: StudySource) -> Observations:
+    names, selected_names = sorted({observation.name for observation in observations} - {""}), set()
+    for pattern in source.selection.observations:
+        # Brackets are common in names, so they are taken literally.
+        fitting = [name for name in names if fnmatchcase(name, pattern.replace("[", "[[]"))]
+        if not fitting:
+            raise ConfigError(
+                f"{source.path}: expected an observation {pattern}, found "
+                f"{listed(names) or 'no names'}{did_you_mean(pattern, names)}"
+            )
+        selected_names.update(fitting)
+    if not selected_names:
+        return observations
+    return [observation for observation in observations if observation.name in selected_names]
+
+
+def _report_files(readings: Readings, unread: Mapping[Path, Unread]) -> Iterator[Assumption]:
+    for file, reason in unread.items():
+        yield reason.report(file)
+    for file, reading in readings.items():
+        for remark in reading.remarks:
+            text = remark.removeprefix(f"{file}: ")
+            yield Assumption("file", text, "" if text == remark else str(file))
+
+
+def _report_emptied(readings: Readings, matches: Matches) -> Iterator[Assumption]:
+    for file, reading in readings.items():
+        text = (
+            f"all its events were removed from {file}, which counts as observed with no events. To "
+            f"exclude it from a budget, name the other recordings in {option('recordings')}"
+        )
+        for video in reading.emptied:
+            yield Assumption(
+                "video", text, matches.paths.get((file, video), Path(video)).as_posix()
+            )
+
+
+def _list_skipped(readings: Readings, recordings: Mapping[str, StudyRecording]) -> Skipped:
+    """Return what the files list as skipped, unless another search or a person has covered it."""
+    skipped = dict(chain(*(reading.skipped.items() for reading in readings.values())))
+    names = chain(recordings, *(reading.videos for reading in readings.values()))
+    covered = {*map(realpath, names)}
+    return {name: reason for name, reason in skipped.items() if realpath(name) not in covered}

@@ -1,0 +1,201 @@
+"""Put a study's observations on their recordings' timelines: in seconds, checked, without gaps."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.io.errors import RECORDING_ERRORS, DatasetError, option
+from pipelines.labs.annotations.assumptions import Assumption
+from pipelines.labs.annotations.intervals import merged, shared, within, without
+from pipelines.labs.annotations.intervals import seconds as length_of
+from pipelines.labs.annotations.observation import Observation, StudyRecording
+from pipelines.labs.annotations.review_table import OBSERVED, STATUS
+from pipelines.labs.annotations.study_steps import Observations
+from pipelines.labs.annotations.table_names import recording_name
+from pipelines.labs.annotations.timed_events import NOTHING, Event
+from pipelines.video.tracker_names import is_track_file
+
+# Tolerance for event times past the end: times are rounded, and final frames may be lost.
+SLACK_SECONDS = 2.0
+
+
+class Duration(NamedTuple):
+    """A recording's length and gaps, according to `path` or else to its annotation files."""
+
+    name: str
+    path: Path | None
+    seconds: float
+    fps: float = 0.0
+    gaps: Sequence[tuple[float, float]] = ()
+
+
+def measure_duration(
+    recordings: Sequence[StudyRecording], assumptions: list[Assumption]
+) -> Duration | None:
+    """Measure a recording, given once or for both sides of a comparison; None if nothing tells.
+
+    Raises:
+        DatasetError, UnreadableVideoError: If it is unreadable, and no file states its length.
+    """
+    from pipelines.labs.tracks.recording_times import read_timeline  # slow to load
+
+    observations = [observation for side in recordings for observation in side.observations]
+    stated_seconds = max((observation.seconds for observation in observations), default=0.0)
+    path = next((side.path for side in recordings if side.path), None)
+    path = path or _find_frame_table(observations)
+    name = path.as_posix() if path else recordings[0].name
+    stated = Duration(name, None, stated_seconds) if stated_seconds else None
+    if not path:
+        return stated
+    try:
+        timeline = read_timeline(path)
+    except RECORDING_ERRORS as error:
+        if not stated:
+            raise
+        assumptions.append(Assumption("time", f"its length is from the event file: {error}", name))
+        return stated
+    assumptions += (Assumption("time", remark, name) for remark in timeline.remarks)
+    if stated_seconds > timeline.seconds + SLACK_SECONDS:
+        text = (
+            f"it lasts {timeline.seconds:.0f} s, but its observation {stated_seconds:.0f} s. Check "
+            "that it is the video that was annotated. An export may also omit videos, which shifts "
+            "its times; use the project file instead"
+        )
+        assumptions.append(Assumption("time", text, name))
+    return Duration(name, path, timeline.seconds, timeline.fps, timeline.gaps)
+
+
+def _find_frame_table(observations: Observations) -> Path | None:
+    """Return a table of labels by frame, whose rows give the length if there is no recording."""
+    longest = max(observations, key=lambda observation: observation.num_frames)
+    is_named_after_it = longest.video == recording_name(longest.file)
+    is_by_frame = longest.origin and longest.counts_frames
+    is_table = is_track_file(longest.file) and longest.file.is_file()
+    return longest.file if is_by_frame and is_named_after_it and is_table else None
+
+
+def place_on_timeline(
+    observations: Observations, duration: Duration | None, assumptions: list[Assumption]
+) -> list[Observation]:
+    """Convert observations to seconds, clip them to the recorded time, and drop background rows.
+
+    >>> bout = Observation("night.mp4", [Event(8, 72, "run")])
+    >>> duration = Duration("night.mp4", None, 80, gaps=[(10, 70)])
+    >>> [event[:2] for event in place_on_timeline([bout], duration, [])[0].events]
+    [(8, 10), (70, 72)]
+    """
+    if observations and (first := observations[0]).counts_frames:
+        if not (duration and duration.path):
+            raise DatasetError(
+                f"{first.file} has frame numbers of {first.video}, which was not found; add "
+                f"{option('videos')} with its folder"
+            )
+        observations = convert_frames(observations, duration.path, assumptions)
+    placed = []
+    for observation in observations:
+        if duration:
+            assumptions += _report_partly_annotated(observation, duration)
+        events = [event for event in observation.events if event.label != NOTHING]
+        observation = observation._replace(events=events)
+        if duration:
+            name, _, seconds, fps, gaps = duration
+            assumptions += check_times(events, seconds, name)
+            observation = _limit_to_search(observation, duration, assumptions)
+            # Times are rounded, so an event may start just after the video's end.
+            observation = observation.retimed(lambda time: min(time, duration.seconds))
+            observation = observation.clipped(without([(0.0, seconds)], gaps))
+            observation = observation._replace(video=name, seconds=seconds, fps=fps)
+        placed.append(observation)
+    return placed
+
+
+def _limit_to_search(
+    observation: Observation, duration: Duration, assumptions: list[Assumption]
+) -> Observation:
+    """Leave out what a recording has gained since its search, unless that was reviewed."""
+    if not (observation.is_detected and 0 < observation.seconds < duration.seconds - SLACK_SECONDS):
+        return observation
+    text = (
+        f"it lasts {duration.seconds:.0f} s, but only {observation.seconds:.0f} s were searched. "
+        "The rest counts only where it is marked; search it again"
+    )
+    assumptions.append(Assumption("time", text, duration.name))
+    reviewed = observation.review.intervals if observation.review else []
+    return observation.clipped(merged([(0.0, observation.seconds), *reviewed]))
+
+
+def _report_partly_annotated(observation: Observation, duration: Duration) -> Iterator[Assumption]:
+    """Report a recording whose events are all in a marked part, such as its first minute.
+
+    >>> begun = Observation("a.mp4", [Event(0, 60, "nothing"), Event(5, 8, "rear")])
+    >>> [len([*_report_partly_annotated(begun, Duration("a", None, end))]) for end in (61, 600)]
+    [0, 1]
+    """
+    annotated = merged(event for event in observation.events if event.label == NOTHING)
+    if not annotated or not all(within([event], annotated, True) for event in observation.events):
+        return
+    rest = without(shared(observation.intervals, [(0.0, duration.seconds)]), annotated)
+    if length_of(rest) > SLACK_SECONDS:
+        text = (
+            "only a part is marked, but budgets and comparisons count the rest as time "
+            f"without events. To leave it out, write {OBSERVED} in a column {STATUS} of the rows "
+            f"with the label {NOTHING}"
+        )
+        yield Assumption("time", text, duration.name)
+
+
+def convert_frames(
+    observations: Observations, recording: Path, assumptions: list[Assumption]
+) -> list[Observation]:
+    """Convert frame numbers to seconds. That reads the timestamps of the whole recording."""
+    from pipelines.labs.tracks.recording_times import read_frame_clock  # slow to load
+
+    clock = read_frame_clock(recording, count_labelled_frames(observations))
+    assumptions += (Assumption("time", remark, recording.as_posix()) for remark in clock.remarks)
+    return [
+        observation.retimed(clock.seconds) if observation.counts_frames else observation
+        for observation in observations
+    ]
+
+
+def count_labelled_frames(observations: Observations) -> int:
+    """Return a recording's number of frames according to labels by frame; 0 without those."""
+    counts = (observation.num_frames for observation in observations if observation.counts_frames)
+    return max(counts, default=0)
+
+
+def check_times(events: Iterable[Event], seconds: float, name: str) -> Iterator[Assumption]:
+    """Refuse an event that starts after its recording, and report one that ends after it.
+
+    >>> [assumption.where for assumption in check_times([Event(40, 800, "run")], 55, "a.mp4")]
+    ['a.mp4']
+    """
+    hint = ". Also check the frame rate of the tracks" if is_track_file(name) else ""
+    for event in events:
+        if event.start > seconds + SLACK_SECONDS:
+            raise DatasetError(
+                f"{name}: expected events within its {seconds:.0f} s, found "
+                f"{event.label} at {event.start:g} s. Check that it is the video that was "
+                "annotated. In a table, give times in seconds, such as 62.5 or 1:02.5; for frame "
+                f"numbers, name the columns start_frame and end_frame{hint}"
+            )
+        if seconds + SLACK_SECONDS < event.end < float("inf"):
+            text = (
+                f"it lasts {seconds:.0f} s, but {event.label} at {event.start:g} s ends at "
+                f"{event.end:g} s: is that a typo?"
+            )
+            yield Assumption("time", text, name)
+
+
+def review_times(recordings: Iterable[StudyRecording]) -> list[Assumption]:
+    """Return what a budget would assume about time, for the commands that convert it later.
+
+    They also report the recordings that can't be used.
+    """
+    assumptions: list[Assumption] = []
+    for recording in recordings:
+        with suppress(*RECORDING_ERRORS):
+            duration = measure_duration([recording], assumptions)
+            place_on_timeline(recording.observations, duration, assumptions)
+    return assumptions

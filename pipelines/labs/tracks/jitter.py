@@ -1,0 +1,84 @@
+"""Estimate a tracker's noise, apart from the animals' movement.
+
+Shapes: A animals, B bursts of F consecutive frames, P keypoints, D axes, L lags,
+R animals in training.
+"""
+
+import numpy as np
+
+from pipelines.io.arrays import FloatArray
+from pipelines.labs.tracks.keypoints import allowing_all_nan
+
+# Lags of the second differences, in frames. The longer also shows temporally correlated noise.
+LAGS = (1, 3)
+# This quantile selects the calmest bursts, and the most rigid pair of keypoints.
+FLOOR_QUANTILE = 0.1
+MIN_BURSTS = 10
+# Tracks are far noisier than others at this multiple of their jitter.
+JITTER_FACTOR = 2.0
+FLOOR_OF_NOISE = 0.63  # The floor of white noise, as a share of its standard deviation.
+NEGLIGIBLE_JITTER = 0.0005  # in body lengths
+UNKNOWN_JITTER = np.full((2, len(LAGS)), np.nan, np.float32)
+
+
+def estimate_jitter(bursts: FloatArray) -> FloatArray:
+    """Return the noise floor and the median noise (2, L) of points (A, B, F, P, D); NaN if unknown.
+
+    Both are standard deviations of a coordinate. They are measured on the distances between
+    keypoints, which walking and turning don't change.
+    """
+    points = bursts.reshape(-1, *bursts.shape[2:])
+    first, second = np.triu_indices(points.shape[2], 1)
+    if len(first):
+        distances = np.linalg.norm(points[:, :, first] - points[:, :, second], axis=-1)
+        noise = _noise_by_lag(distances) / np.sqrt(2)
+    else:
+        # A single point has no distances. Movement dominates its longer lag, so that is not used.
+        noise = _noise_by_lag(points[:, :, 0])
+        noise[1:] = noise[0]
+    # A pose that the tracker only repeats says nothing about its noise.
+    is_constant = ~(abs(np.diff(points, axis=1)) > 0).any(axis=(1, 2, 3))
+    noise[:, is_constant] = np.nan
+    noise = noise[:, :, np.isfinite(noise).all(axis=0).sum(axis=0) >= MIN_BURSTS]
+    if not noise.size:
+        return UNKNOWN_JITTER
+    by_pair = np.nanquantile(noise, [FLOOR_QUANTILE, 0.5], axis=1)
+    return np.asarray(np.quantile(by_pair, FLOOR_QUANTILE, axis=2, method="lower"), np.float32)
+
+
+def _noise_by_lag(series: FloatArray) -> FloatArray:
+    """Return the white noise (L, B, C) that would give the second differences of (B, F, C)."""
+    by_lag = []
+    for lag in LAGS:
+        differences = series[:, : -2 * lag] - 2 * series[:, lag:-lag] + series[:, 2 * lag :]
+        with allowing_all_nan():
+            variance = np.nanmean(differences**2, axis=1) / 6
+        is_mostly_seen = np.isfinite(differences).mean(axis=1) >= 0.5
+        by_lag.append(np.where(is_mostly_seen, np.sqrt(variance), np.nan))
+    return np.stack(by_lag)
+
+
+def is_far_noisier(jitter: FloatArray, training: FloatArray, added: float = 0.0) -> bool:
+    """Compare an animal's jitter with that of training (R, 2, L), whose copies got `added` noise.
+
+    An animal that never rests has a higher floor, so that must also exceed the training's medians.
+    """
+    floor, median = np.fmax.reduce(training)
+    limit = np.hypot(np.maximum(JITTER_FACTOR * floor, median), FLOOR_OF_NOISE * added)
+    return bool((jitter[0] > limit + NEGLIGIBLE_JITTER).any())
+
+
+def is_far_smoother(jitter: FloatArray, training: FloatArray) -> bool:
+    """Compare an animal's jitter with that of training (R, 2, L)."""
+    if np.isnan(jitter).any():
+        return False
+    lowest = np.fmin.reduce(training)
+    if is_far_noisier(lowest, jitter[None]):
+        return True
+    # Some trackers are noisy only while the animal moves, so they have no floor. Resting lowers
+    # their median at both lags alike, but a filter lowers it most at the short lag.
+    (short, long), (training_short, training_long) = jitter[1], training[:, 1].T
+    if long < NEGLIGIBLE_JITTER or JITTER_FACTOR * short + NEGLIGIBLE_JITTER > lowest[1, 0]:
+        return False
+    roughness = np.fmin.reduce(training_short / training_long.clip(NEGLIGIBLE_JITTER))
+    return bool(JITTER_FACTOR * short / long < roughness)

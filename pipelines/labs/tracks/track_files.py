@@ -1,0 +1,268 @@
+"""Match tracker output files to their recordings.
+
+Folder names follow idtrackerai/session.py (6.0) and ultralytics/engine/predictor.py (8.4).
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from pipelines.io.errors import DatasetError
+from pipelines.labs.tracks.track_alignment import TRACK_SETTINGS
+from pipelines.labs.tracks.track_copies import (
+    are_copies,
+    are_of_other_videos,
+    make_prefilter,
+    move_alike,
+)
+from pipelines.labs.tracks.track_reading import FOLDER_BOXES, track_header
+from pipelines.labs.tracks.tracks import TrackHeader
+from pipelines.labs.tracks.ultralytics_labels import ultralytics_files
+from pipelines.video import simba_project
+from pipelines.video.tracker_names import (
+    SLEAP_VIDEO,
+    STORES,
+    TABLES,
+    is_track_file,
+    presumed_video,
+    video_stems,
+)
+from pipelines.video.video_files import (
+    ULTRALYTICS_FOLDER,
+    ULTRALYTICS_RUNS,
+    find_video_files,
+    input_files,
+    plain_path,
+)
+from pipelines.video.video_names import Fit, VideoNames, videos_in
+
+# Track files modified within this time count as equally new: they were probably copied together.
+SAME_TIME_SECONDS = 2.0
+_IDTRACKER_FILES = ("trajectories.h5", "trajectories_tidy.csv", "*/trajectories.csv")
+
+
+def find_track_files(videos: Iterable[Path]) -> dict[Path, Path]:
+    """Return the tracks of the recordings that have any: a file, or Ultralytics' folder."""
+    files = {}
+    for video, headers in candidate_files(videos).items():
+        boxes = video.with_name(FOLDER_BOXES)
+        if boxes.is_file() and not any(header.is_readable for header in headers.values()):
+            files[video] = boxes
+        elif headers:
+            files[video] = _preferred(headers)
+            _check_is_of_video(files[video], headers, video)
+    return files
+
+
+def _check_is_of_video(file: Path, headers: Mapping[Path, TrackHeader], video: Path) -> None:
+    """Refuse the newest track file if it may be of another video, such as day1_2 for day1."""
+    for other in headers.keys() - {file}:
+        stem, other_stem = _stem(file), _stem(other)
+        is_numbered = other_stem == video.stem and re.fullmatch(
+            rf"{re.escape(other_stem)}[ ._-]+\(?(\d+|[a-zA-Z])\)?", stem
+        )
+        is_doubtful = are_of_other_videos(file, other, headers) or (
+            is_numbered and file.parent == video.parent
+        )
+        if is_doubtful and not move_alike(file, other):
+            raise _unclear(file, other)
+
+
+def _unclear(first: Path, second: Path) -> DatasetError:
+    return DatasetError(
+        f"expected the same movements in {first} and {second}, which are named after one video; "
+        "found different ones. For two recordings, rename them or use a folder for each. For one "
+        "recording, keep one file with all animals"
+    )
+
+
+def candidate_files(videos: Iterable[Path]) -> dict[Path, Mapping[Path, TrackHeader]]:
+    """Return all track files of each recording."""
+    by_folder = defaultdict(list)
+    files: dict[Path, Mapping[Path, TrackHeader]] = {}
+    for video in videos:
+        if is_track_file(video):
+            files[video] = {video: TrackHeader()}
+        else:
+            by_folder[video.parent].append(video)
+    for folder, in_folder in by_folder.items():
+        candidates = _candidates(folder, in_folder) if folder.is_dir() else {}
+        stages = simba_project.stage_folders(folder)
+        for video in in_folder:
+            tables = filter(Path.is_file, (stage / f"{video.stem}.csv" for stage in stages))
+            files[video] = candidates.get(video.stem) or dict.fromkeys(tables, TrackHeader())
+    return files
+
+
+def recordings_below(root: Path) -> list[Path]:
+    """Return the videos or, if there are none, the track files."""
+    return [root / file.path for file in find_video_files(root)] or tracks_without_video(root)
+
+
+def tracks_without_video(
+    root: Path, videos: Collection[Path] = (), is_recursive: bool = True, named: Iterable[str] = ()
+) -> list[Path]:
+    """Return a track file for each recording below `root` that is not among `videos`.
+
+    Of copies with different names, one whose name is among the `named` recordings is preferred.
+    """
+    taken = {file for files in candidate_files(videos).values() for file in files}
+    files = input_files(root) if is_recursive else (path for path, _ in _named_files(root))
+    headers = {
+        path: header
+        for path in filter(is_track_file, files)
+        if path not in taken and path.name != FOLDER_BOXES and path.is_file()
+        if (header := track_header(path))
+    }
+    names = {Path(presumed_video(plain_path(name))) for name in named}
+    stems = {stem for name in names for stem in (name.stem, name.name)}
+
+    def rank(path: Path) -> tuple[int, ...]:
+        video = Path(presumed_video(path.as_posix()))
+        has_settings = simba_project.stage_of(path) or video.with_name(TRACK_SETTINGS).is_file()
+        return video.stem not in stems, len(video.stem), not has_settings, len(video.parts)
+
+    # SimBA also keeps earlier versions in subfolders of its stages.
+    imported = {
+        (simba_project.project_of(file), _stem(file))
+        for file in taken
+        if simba_project.stage_of(file)
+    }
+    recordings = []
+    for copies in group_copies(headers):
+        best = min(map(rank, copies))
+        if (simba_project.project_of(copies[0]), _stem(copies[0])) not in imported:
+            recordings.append(
+                _preferred({one: headers[one] for one in copies if rank(one) == best})
+            )
+    return sorted(recordings)
+
+
+def _stem(path: Path) -> str:
+    return Path(presumed_video(path.as_posix())).stem
+
+
+def group_copies(headers: Mapping[Path, TrackHeader]) -> list[list[Path]]:
+    """Group track files by recording; raise a DatasetError if that is unclear for two of them.
+
+    Files are compared if their videos have the same name, or one name continues the other.
+    """
+    groups: defaultdict[str, list[list[Path]]] = defaultdict(list)
+    videos = {path: presumed_video(path.as_posix()) for path in headers}
+    may_be_copies = make_prefilter()
+    for path in sorted(headers, key=lambda path: len(_stem(path))):
+        stem, project = _stem(path), simba_project.project_of(path)
+        verdicts = []
+        for group in (
+            group for name in dict.fromkeys([stem, *video_stems(stem)]) for group in groups[name]
+        ):
+            # Names are evidence only within a folder.
+            other = next((one for one in group if videos[one] == videos[path]), group[0])
+            if project or videos[other] == videos[path] or may_be_copies(other, path):
+                verdicts.append((are_copies(other, path, headers), other, group))
+        if copies := next((group for is_copy, _, group in verdicts if is_copy), None):
+            copies.append(path)
+        elif unclear := [other for is_copy, other, _ in verdicts if is_copy is None]:
+            raise _unclear(unclear[0], path)
+        else:
+            groups[stem].append([path])
+    return [group for of_stem in groups.values() for group in of_stem]
+
+
+def repeated_tracks(paths: Sequence[Path]) -> dict[Path, Path]:
+    """Map each track file to its video, or to an earlier copy, if that is among `paths`."""
+    videos = [path for path in paths if not is_track_file(path)]
+    tracks = [*filter(is_track_file, paths)]
+    by_stem = {video.with_suffix(""): video for video in videos}
+    firsts: dict[Path, Path] = {}
+    for copies in group_copies({path: track_header(path) or TrackHeader() for path in tracks}):
+        stem = Path(presumed_video(copies[0].as_posix())).with_suffix("")
+        first = by_stem.pop(stem, copies[0])
+        firsts |= {path: first for path in copies if path != first}
+    return firsts
+
+
+def _candidates(folder: Path, videos: Sequence[Path]) -> Mapping[str, dict[Path, TrackHeader]]:
+    """Return the track files of a folder by the stem of their video."""
+    stems = {Path(name).stem for name in videos_in(folder)} | {video.stem for video in videos}
+    # Track file names omit the video's extension, so matching uses a dummy one.
+    names = VideoNames(f"{stem}.mp4" for stem in stems)
+
+    def stem_of(readings: Iterable[str], file: Path) -> str | None:
+        fits: list[Fit] = []
+        for reading in filter(None, readings):
+            with suppress(DatasetError):  # ambiguous: several videos match
+                fits += filter(None, [names.nearest(reading, file, folder)])
+        best = min(fits, key=lambda fit: (-len(fit.path), fit.form), default=None)
+        return best and best.path.removesuffix(".mp4")
+
+    by_stem: defaultdict[str, dict[Path, TrackHeader]] = defaultdict(dict)
+    for path, readings in _named_files(folder):
+        named = stem_of((f"{reading}.mp4" for reading in readings), path)
+        # CSV and TSV track files don't record their video, so only the file name can match.
+        is_unrelated = not named and path.parent == folder and path.suffix.lower() in TABLES
+        if is_unrelated or not (header := track_header(path)):
+            continue
+        recorded = [*filter(None, (stem_of([name], path) for name in header.videos))]
+        # Trust a SLEAP export's file name over the video path inside it, which a rename outdates.
+        is_named = named and (SLEAP_VIDEO.search(path.stem) or not recorded)
+        for stem in filter(None, [named] if is_named else recorded):
+            by_stem[stem][path] = header
+    with_files = {*by_stem}
+    for run in (folder, *folder.glob(ULTRALYTICS_RUNS)):
+        labels = run / ULTRALYTICS_FOLDER
+        for stem in (ultralytics_files(labels).keys() & stems) - with_files:
+            by_stem[stem][labels] = TrackHeader()
+    return by_stem
+
+
+def _named_files(folder: Path) -> Iterator[tuple[Path, list[str]]]:
+    """Yield candidate track files, each with the video stems that its name may refer to."""
+    for path in sorted(folder.iterdir(), key=str):
+        if path.name.startswith("session_") and path.is_dir():
+            # idtracker.ai appends _1, _2, ... to the folders of a video's later sessions.
+            name = path.name.removeprefix("session_")
+            for pattern in _IDTRACKER_FILES:
+                for file in (path / "trajectories").glob(pattern):
+                    yield file, [name, re.sub(r"_\d+$", "", name)]
+        elif path.suffix.lower() in (*TABLES, *STORES) and path.name[0] != "." and path.is_file():
+            yield path, video_stems(path.stem)
+
+
+def _preferred(headers: Mapping[Path, TrackHeader]) -> Path:
+    """Choose the newest track file in pixel coordinates, which usually has the user's edits."""
+    stages = (*simba_project.STAGES, "")
+    ranks = {
+        path: (
+            not one.is_readable,
+            not one.is_in_pixels,
+            stages.index(simba_project.stage_of(path)),
+        )
+        for path, one in headers.items()
+    }
+    paths = [path for path in headers if ranks[path] == min(ranks.values())]
+    times = {path: path.stat().st_mtime for path in paths}
+    recent = [path for path in paths if times[path] > max(times.values()) - SAME_TIME_SECONDS]
+    # Prefer post-processed files, whose names have a suffix such as _el or _filtered.
+    final = [
+        path
+        for path in recent
+        if not any(other.stem.startswith(f"{path.stem}_") for other in recent)
+    ]
+    return min(final, key=lambda path: (-times[path], path.parts))
+
+
+def without_track_files(paths: Iterable[Path]) -> list[Path]:
+    """Drop files that can't hold events: Ultralytics labels, fixed boxes and track settings."""
+    paths = [path for path in paths if path.name not in (FOLDER_BOXES, TRACK_SETTINGS)]
+    folders = {path.parent for path in paths if path.parent.name == ULTRALYTICS_FOLDER}
+    of_recordings = (files for folder in folders for files in ultralytics_files(folder).values())
+    left_out = {path for files in of_recordings for path in files.values()}
+    return [path for path in paths if path not in left_out]
+
+
+def files_of(tracks: Path, video: Path) -> list[Path]:
+    """Return the files that `read_tracks` reads positions from."""
+    return sorted(ultralytics_files(tracks)[video.stem].values()) if tracks.is_dir() else [tracks]

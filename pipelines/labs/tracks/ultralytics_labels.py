@@ -1,0 +1,128 @@
+"""Read the label files of Ultralytics; see `save_txt` in ultralytics/engine/results.py (8.4)."""
+
+import re
+from collections import defaultdict
+from collections.abc import Generator, Mapping, Sequence
+from itertools import chain
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from pipelines.io.arrays import FloatArray
+from pipelines.labs.tracks.keypoints import numbered
+from pipelines.labs.tracks.tracks import (
+    MIN_LIKELIHOOD,
+    Request,
+    TrackHeader,
+    Tracks,
+    boxes_at,
+    by_row,
+)
+
+_ULTRALYTICS_FILE = re.compile(r"(.+)_(\d+)\.txt")
+
+
+def ultralytics_files(folder: Path) -> Mapping[str, dict[int, Path]]:
+    """Map video stem -> frame number -> Ultralytics label file, for videos with box labels."""
+    files: defaultdict[str, dict[int, Path]] = defaultdict(dict)
+    for path in folder.iterdir() if folder.is_dir() else ():
+        if match := _ULTRALYTICS_FILE.fullmatch(path.name):
+            files[match[1]][int(match[2])] = path
+    return {stem: frames for stem, frames in files.items() if _has_boxes(frames[min(frames)])}
+
+
+def _has_boxes(path: Path) -> bool:
+    with path.open("rb") as file:
+        return bool(re.match(rb"\d+( [\d.e-]+){4}", file.read(200)))
+
+
+def open_folder(path: Path) -> Generator[Any]:
+    yield ultralytics_files(path)
+
+
+def recognise_labels(by_video: Mapping[str, dict[int, Path]]) -> TrackHeader | None:
+    return TrackHeader() if by_video else None
+
+
+def read_labels(by_video: Mapping[str, dict[int, Path]], request: Request) -> Tracks:
+    """Read one label file per processed frame, numbered from 1, with a line per detection.
+
+    A line has the class; then centre and size with any keypoints, or four corners, or a polygon;
+    then the optional confidence and the optional track id.
+    """
+    folder, video, _, keypoints = request
+    lines = [
+        (frame - 1, line.split())
+        for frame, path in sorted(by_video[video.stem].items())
+        for line in path.read_text(encoding="utf-8").splitlines()
+        if line.strip()
+    ]
+    lengths = {len(cells) for _, cells in lines}
+    is_polygon = min(lengths) > 6 and (
+        max(lengths) - min(lengths) > 1
+        or folder.parent.parent.name in ("segment", "obb")
+        or all(_is_rotated_box(cells) for _, cells in lines)
+    )
+    # Drop boxes without a track id, whose lines are shorter. Polygon lines vary in length anyway.
+    lines = [line for line in lines if is_polygon or len(line[1]) == max(lengths)]
+    with_id = [line for line in lines if re.fullmatch(r"[1-9]\d*", line[1][-1])]
+    has_ids = max(lengths) > 5 and len(with_id) >= len(lines) * (0.5 if is_polygon else 1)
+    num_id_cells = 1 if has_ids else 0
+    lines = with_id if has_ids else lines
+    frames = [frame for frame, _ in lines]
+    if not has_ids and len({*frames}) < len(frames):
+        raise ValueError("several boxes in a frame without tracks; use `yolo track`")
+    if is_polygon:
+        # A leftover value after the (x, y) pairs is the confidence.
+        polygons = (cells[1:][: (len(cells) - 1 - num_id_cells) // 2 * 2] for _, cells in lines)
+        corners = (np.array(polygon, np.float32).reshape(-1, 2) for polygon in polygons)
+        boxes = np.array([[*chain(xy.min(axis=0), xy.max(axis=0))] for xy in corners], np.float32)
+    else:
+        values = np.array([cells[1:5] for _, cells in lines], np.float32)
+        boxes = boxes_at(values[:, :2], values[:, 2:])
+    subjects = [cells[-1] if has_ids else "" for _, cells in lines]
+    tracks = by_row(folder, subjects, frames, boxes)
+    # A single value after the box is its confidence.
+    if not is_polygon and max(lengths) - num_id_cells > 6:
+        values = np.array(
+            [cells[5 : max(lengths) - num_id_cells] for _, cells in lines], np.float32
+        )
+        points = _ultralytics_points(values, boxes)
+        animals = [*map(tracks.subjects.index, subjects)]
+        for name, positions in zip(numbered(len(points)), points, strict=True):
+            keypoints.add(name, animals, frames, positions)
+    return tracks._replace(is_relative=True)
+
+
+def _ultralytics_points(values: FloatArray, boxes: FloatArray) -> FloatArray:
+    """Split rows of (x, y, confidence) or (x, y) values into keypoints (P, rows, 2).
+
+    The files don't state which it is, but confidences read as positions lie outside the box.
+    """
+    centres, sizes = (boxes[:, :2] + boxes[:, 2:]) / 2, boxes[:, 2:] - boxes[:, :2]
+
+    def read(size: int) -> tuple[FloatArray, float]:
+        """Return the keypoints of `size` values each, and the share that is outside the box."""
+        cells = values[:, : values.shape[1] // size * size].reshape(len(values), -1, size)
+        points = cells[..., :2].swapaxes(0, 1).copy()
+        # Some versions write 0, 0 for an occluded keypoint.
+        points[np.all(points == 0, axis=2)] = np.nan
+        points[np.any(cells.T[2:] < MIN_LIKELIHOOD, axis=0)] = np.nan
+        is_outside = (np.abs(points - centres) > 0.55 * sizes).any(axis=2)
+        return points, is_outside.sum() / max(1, np.isfinite(points[..., 0]).sum())
+
+    pairs, share_of_pairs = read(2)
+    # One leftover value is the confidence of the box.
+    if values.shape[1] % 3 > 1:
+        return pairs
+    triples, share_of_triples = read(3)
+    return triples if share_of_pairs > share_of_triples + 0.1 else pairs
+
+
+def _is_rotated_box(cells: Sequence[str]) -> bool:
+    """Distinguish a rotated box from a box with keypoints: its diagonals bisect each other."""
+    if len(cells) not in (9, 10, 11):
+        return False
+    x1, y1, x2, y2, x3, y3, x4, y4 = map(float, cells[1:9])
+    return abs(x1 + x3 - x2 - x4) + abs(y1 + y3 - y2 - y4) < 1e-3

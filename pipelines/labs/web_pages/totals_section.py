@@ -1,0 +1,24 @@
+"""The section on the agreement of totals, in the reports of `motion train` and `motion compare`."""
+
+from collections.abc import Sequence
+
+from markupsafe import Markup
+
+from pipelines.labs.observations import totals
+from pipelines.labs.observations.independence import Units
+from pipelines.labs.web_pages import TEMPLATES
+from pipelines.labs.web_pages.total_plots import plot_agreement
+from pipelines.reports.clips import rendered
+
+
+def render_totals(paired: Sequence[totals.PairedTotal], units: Units, difference: str) -> Markup:
+    rows = totals.compare_totals(paired, units)
+    content = {
+        "difference": difference,
+        "units": units,
+        "titles": totals.TITLES,
+        "rows": [(row.name, totals.format_agreement(row)) for row in rows],
+        "verdicts": totals.VERDICTS,
+        "svg": plot_agreement(paired, rows, difference),
+    }
+    return Markup(rendered(TEMPLATES / "totals.html", content) if rows else "")

@@ -1,0 +1,129 @@
+"""Tables of events as people and their spreadsheets write them."""
+
+import pytest
+
+from pipelines.io.errors import DatasetError
+from pipelines.labs.annotations.event_files import read_annotations
+from tests.annotation_files import by_video
+
+
+@pytest.fixture
+def read(tmp_path):
+    def read(rows, header="video,start,end,label"):
+        path = tmp_path / "events.csv"
+        path.write_text(f"{header}\n{rows}\n")
+        return [(video, *event[:3]) for video, event in by_video(read_annotations(path, 0))]
+
+    return read
+
+
+@pytest.mark.parametrize(
+    "header",
+    [
+        "startTime,endTime",
+        "Time In,Time Out",
+        "onset,offset",
+        "Begin Time - hh:mm:ss.ms,End Time - hh:mm:ss.ms",
+        "Startzeit,Endzeit",
+        "Heure de début,Heure de fin",
+        "Tiempo inicial,Tiempo final",
+        "Inizio,Fine",
+        "Begintijd,Eindtijd",
+        "Início,Fim",
+        "Początek,Koniec",
+        "Starttid,Sluttid",
+        "Начало,Конец",
+        "开始时间,结束时间",
+        "開始時間,終了時間",
+        "time,duration",
+    ],
+)
+def test_columns_of_times_are_known_in_many_languages(read, header):
+    end = 2 if "duration" in header else 14
+    assert read(f"a.mp4,12,{end},rear", f"video,{header},label") == [("a.mp4", 12, 14, "rear")]
+
+
+@pytest.mark.parametrize(
+    ("header", "start", "end"),
+    [
+        ("Start (ms),End (ms)", "12500", '"14,000"'),
+        ("start_min,end_min", "0.208333333", "0:14"),
+        ("startMs,end_s", "12500", "14"),
+        ("Begin Time - msec,Begin Time - ss.msec,End Time - ss.msec", "12000,12.5", "14"),
+    ],
+)
+def test_times_may_have_a_unit(read, header, start, end):
+    ((_, *times, _),) = read(f"a.mp4,{start},{end},rear", f"video,{header},label")
+    assert times == pytest.approx([12.5, 14])
+
+
+@pytest.mark.parametrize(
+    ("rows", "events"),
+    [
+        # 0:00:50 to 0:00:52, as a spreadsheet stores it.
+        ("a,0.000578703703703704,0.000601851851851852,x", [("a", 50, 52, "x")]),
+        ('a,12.5,14,x\na,"1,234","1,250.5",x', [("a", 12.5, 14, "x"), ("a", 1234, 1250.5, "x")]),
+        ("a,12.345,13,x\na,14.125,15,x", [("a", 12.345, 13, "x"), ("a", 14.125, 15, "x")]),
+        # Merged cells have their text in the first row.
+        ("a,1,2,x\n,3,4,x\n,5,6,y", [("a", 1, 2, "x"), ("a", 3, 4, "x"), ("a", 5, 6, "y")]),
+        ("a,1,2,x\n\nTotal,,,1\n,,,counted by hand", [("a", 1, 2, "x")]),
+        (",ms,ms,\na,1000,2000,x", [("a", 1, 2, "x")]),
+    ],
+)
+def test_spreadsheets_are_understood(read, rows, events):
+    assert read(rows) == events
+
+
+@pytest.mark.parametrize(
+    "row",
+    [
+        "a,,2,x",
+        "a,,,x",
+        "a,1,,x",
+        "a,1,NA,x",
+        "a,1,2,",
+        "a,1,2,NA",
+        ",1,2,x",
+        "a,00:00:05:12,7,x",
+        "a,1.23E+03,1240,x",
+        'a,"1,234","1,250",x',
+    ],
+)
+def test_what_is_unclear_is_asked_for_with_its_line(read, row):
+    with pytest.raises(DatasetError, match="line 3: "):
+        read(f"a,950,980,x\n{row}\na,3,4,y")
+
+
+@pytest.mark.parametrize(
+    ("header", "wrong", "cause", "right"),
+    [
+        ("Start (min.sec),End (min.sec)", "1.30,2.10", "Use colons", "0:01:30,0:02:10"),
+        ("start,end,Unit", "90,130,frames", r"start \(frames\)", "90,130,sec"),
+        ("start,end,time unit", "1.5,2,min", r"start \(min\)", "1:30,2:10,min"),
+        ("start,end,unit", "90,130,ms", r"start \(ms\)", "90,130,H"),
+    ],
+)
+def test_numbers_with_two_units_are_refused(read, header, wrong, cause, right):
+    header = f"video,label,{header}"
+    with pytest.raises(DatasetError, match=f"line 2.*{cause}"):
+        read(f"a.mp4,rear,{wrong}", header)
+    assert read(f"a.mp4,rear,{right}", header) == [("a.mp4", 90, 130, "rear")]
+
+
+@pytest.mark.parametrize(
+    ("column", "start", "is_named"),
+    [
+        ("Observer", 30, True),
+        ("Focal", 30, True),
+        ("who", 11, True),
+        ("note", 30, False),
+        ("mouse", 11, False),
+    ],
+)
+def test_a_column_that_may_separate_observers_or_animals_is_named(
+    tmp_path, column, start, is_named
+):
+    path = tmp_path / "events.csv"
+    path.write_text(f"video,{column},start,end,label\na,A,10,20,rear\na,B,{start},40,rear\n")
+    remarks = read_annotations(path, 0).remarks
+    assert [f"differ in {column} are pooled" in remark for remark in remarks] == [True] * is_named

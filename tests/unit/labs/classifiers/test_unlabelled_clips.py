@@ -1,0 +1,123 @@
+"""The default model and its student leave out the same clips of test recordings."""
+
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pandas as pd
+import pytest
+
+from pipelines.data.generate_demo import write_video
+from pipelines.data.manifest import ProbedVideo, read_manifest, write_manifest
+from pipelines.data.select_source import write_source
+from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
+from pipelines.io.features_store import VideoFeatures, write_features
+from pipelines.io.parquet import read_stamp
+from pipelines.labs.classifiers import classify_videos
+from pipelines.labs.classifiers.unlabelled_clips import (
+    ClipFolder,
+    UnlabelledUse,
+    protocol_text,
+    screen,
+)
+from pipelines.labs.features.motion_volume import NUM_TIMES, SHAPE
+from pipelines.labs.student import label_with_teacher
+from pipelines.labs.web_pages.build_page import unlabelled_protocols
+from pipelines.settings.training import LabelsConfig, ValidationConfig
+from pipelines.tables.compare_methods import Compared, MethodConfig, write_comparison
+from pipelines.video.probed_files import ProbedFile, write_probed
+
+FACTS = (0, 1.0, 12.0, 24, 32, 12, 9, "checksum")
+# Scenes by clip. The clips mine/N are labelled, in the groups dayN; 0 and 1 are test clips.
+SCENES = {f"mine/{number}": number for number in range(6)}
+SCENES |= {"mine/grouped": 2, "pool/like_test": 0, "pool/like_train": 2, "pool/elsewhere": 7}
+SCENES |= {"pool/day1/a": 2, "pool/b_day1_": 2, "pool/day2/c": 0}
+POOL = [*SCENES][6:]
+KEPT = {"pool/like_train", "pool/elsewhere", "pool/day2/c"}
+FOLDERS = (ClipFolder(".", ("probed",), r"_(day\d)_"),)
+
+
+@pytest.fixture(autouse=True)
+def _project(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    features, rng, times = [], np.random.default_rng(0), np.arange(NUM_TIMES)
+    for key, scene in SCENES.items():
+        grey = np.random.default_rng(scene).integers(0, 32, (18, 24), np.uint8) + 32 * scene
+        Path(key).parent.mkdir(parents=True, exist_ok=True)
+        write_video(
+            Path(f"{key}.avi"), np.tile(cv2.resize(grey, (96, 72))[..., None], (6, 1, 1, 3)), 10, ""
+        )
+        volume = rng.random(SHAPE, np.float32).reshape(NUM_TIMES, -1) ** 6
+        features.append(VideoFeatures(key, times, times, volume))
+    write_features(Path("sampled"), features[:9], None, {})
+    write_features(Path("further"), features[9:], None, {})
+    write_probed(Path("probed"), [ProbedFile(key, f"{key}.avi", *FACTS) for key in SCENES], {})
+    videos = [
+        ProbedVideo(
+            f"mine/{n}", "", "ab"[n % 2], f"day{n}", {"s": "test" if n < 2 else "train"}, *FACTS
+        )
+        for n in range(6)
+    ]
+    videos.append(ProbedVideo("mine/grouped", "", None, "day0", {"s": "unlabelled"}, *FACTS))
+    write_manifest(Path("manifest"), videos, {})
+    write_source(Path("source"), dict.fromkeys(POOL), {})
+
+
+def arguments(**changes):
+    paths = {name: Path(name) for name in ("manifest", "source", "out", "model")}
+    features = dict.fromkeys(["features", "source_features"], (Path("sampled"),))
+    run = {"split": "s", "role": "test", "method": "motion_similarity", "encoder": "", "seed": 0}
+    settings = {"validation": ValidationConfig(), "labels": LabelsConfig(), "clip_folders": FOLDERS}
+    return paths | features | run | settings | changes
+
+
+def pseudo_labelled(**changes):
+    files = {"source_motion": (Path("sampled"), Path("further")), "targets": Path("targets")}
+    label_with_teacher.main(label_with_teacher.LabelWithTeacher(**arguments(**files, **changes)))
+    return {*pd.read_parquet("targets").query("not is_labelled")["video_id"]}
+
+
+@pytest.mark.slow
+def test_a_recording_is_known_by_group_pattern_folder_or_scene_whatever_else_is_in_the_pool():
+    rest = read_manifest(Path("manifest")), "s", {"mine/0", "mine/1"}, FOLDERS
+
+    assert screen(POOL, *rest) == ({*POOL} - KEPT, {"pool/like_train", "pool/elsewhere"})
+    assert {key for key in POOL if not screen([key], *rest).excluded} == KEPT
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("selected", ["motion_similarity", "motion_histogram"])
+def test_the_teacher_is_the_selected_model_and_labels_more_clips_than_it_trained_on(selected):
+    classify_videos.main(classify_videos.ClassifyVideos(**arguments(method=selected)))
+    reported, use = pd.read_parquet("out"), UnlabelledUse.of_stamp(read_stamp(Path("out")))
+    write_comparison(Path("csv"), [Compared("x", 1.0, 1.0, 1.0, 2, chosen=True, method=selected)])
+
+    assert pseudo_labelled(comparison=Path("csv")) == KEPT
+
+    pd.testing.assert_frame_equal(pd.read_parquet("out"), reported)
+    assert (use.num_sampled, use.num_excluded) == (3, 2)
+    assert UnlabelledUse.of_stamp(read_stamp(Path("targets"))) == UnlabelledUse(7, 7, 4, 2, 3)
+
+
+@pytest.mark.slow
+def test_the_final_student_gets_all_clips_up_to_the_limit_of_each_dataset(monkeypatch):
+    assert pseudo_labelled(labels=LabelsConfig(test_clips=True)) == {*POOL}
+    monkeypatch.setattr(label_with_teacher, "MAX_STUDENT_CLIPS", 4)
+    assert len(pseudo_labelled(labels=LabelsConfig(test_clips=True))) == 1 + 4
+
+
+def test_the_report_has_the_counts_and_names_what_it_cannot_exclude():
+    named, unnamed = UnlabelledUse(90, 90, 10, 0, 80), UnlabelledUse(90, 90, 20, 70, 70)
+
+    assert "scene" not in protocol_text([named])
+    assert all(fact in protocol_text([named, unnamed]) for fact in ("70 to 80 of the 90", "scene"))
+
+
+@pytest.mark.slow
+def test_a_score_of_an_earlier_release_is_reported_as_such():
+    methods = [MethodConfig("motion_similarity", ("out",), ())]
+    write_predictions(Path("out"), [PredictionRow("mine/0", "a", "a", [1.0])], {}, ["a"])
+    assert "--force" in unlabelled_protocols(methods)[0]
+
+    classify_videos.main(classify_videos.ClassifyVideos(**arguments()))
+    assert "of the 7 unlabelled" in unlabelled_protocols(methods)[0]

@@ -1,0 +1,171 @@
+"""What cross-validation holds out, and what it takes for the truth."""
+
+from pathlib import Path
+
+import msgspec
+import numpy as np
+import pandas as pd
+import pytest
+
+from pipelines import time_budget
+from pipelines.data.own.csv_adapter import annotated
+from pipelines.data.own.recordings import Recording
+from pipelines.io.errors import ConfigError
+from pipelines.labs.annotations.answers import Answer
+from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.events import learn_events, tested_recordings, tested_store
+from pipelines.labs.events.annotated_recordings import _training_data
+from pipelines.labs.events.decoding import DetectedEvent
+from pipelines.labs.features.step_settings import StepSettings
+from pipelines.labs.observations.dataset_columns import group_by_column, list_all_cells
+from pipelines.labs.observations.metrics import agreement
+from pipelines.labs.web_pages.previous_detector import compare_with_previous
+from pipelines.settings.datasets import CsvOptions
+from tests.searches import motion, searched, write_search
+from tests.unit.labs.observations.test_independence import count_in_training
+from tests.unit.labs.observations.test_observed_time import observation, project
+from tests.unit.labs.observations.test_review_methods import add
+
+BOUT = Event(2, 9, "groom")
+ANSWERS = tuple(Answer(Event(start, start + 2, "groom"), True) for start in (9.5, 20, 23))
+DETECTED = [DetectedEvent(*span, "groom", 0.9) for span in [(2, 10), (19, 27), (30, 32)]]
+
+
+@pytest.fixture
+def mice(tmp_path, monkeypatch):
+    """Three mice on two days, in a BORIS project, and a recording without annotations."""
+    monkeypatch.chdir(tmp_path)
+    observations = {
+        name: observation(
+            (name[0], "groom", 0, 2),
+            videos=[f"{name}.mp4"],
+            independent_variables={"Group": "drug" if name < "c" else "saline", "room": "1"},
+        )
+        for name in ("a1", "a2", "b1", "b2", "c1", "c2")
+    }
+    for name in (*observations, "new"):
+        Path(f"{name}.mp4").write_text(name)
+    project(**observations)
+    return CsvOptions(root=str(tmp_path))
+
+
+def evaluate(recording):
+    crop = _training_data(recording, "", np.zeros((200, 1)), StepSettings())
+    assert len(crop.events) == len(recording.events) + len(recording.answers)
+    return [*learn_events._tested([(recording, {"": crop})], iter([DETECTED]))]
+
+
+@pytest.mark.parametrize(("marked", "precision"), [((), 50), (((0, None),), 100 / 3)])
+def test_answers_are_trained_on_but_not_scored(tmp_path, marked, precision):
+    tested = evaluate(Recording("a", "a", (BOUT,), marked, answers=ANSWERS))
+
+    scores = agreement(tested_recordings.tallies_of(tested))
+    assert (scores.recall.value, scores.precision.value) == pytest.approx((100, precision))
+    tested_store.write_tested(tmp_path / "tested.parquet", tested, {})
+    assert tested_store.read_tested(tmp_path / "tested.parquet") == tested
+
+
+def test_a_row_that_only_gives_a_group_is_not_evaluated():
+    assert not evaluate(Recording("a", "mouse", (), ((0, 0),), answers=ANSWERS))
+
+
+def test_answers_alone_are_no_gain_over_the_previous_model(tmp_path):
+    for answers in ((), ANSWERS):
+        tested = evaluate(Recording("a", "a", (BOUT,), (), answers=answers))
+        change = compare_with_previous(tmp_path / "report.html", tested)
+
+    assert [gain.value for *_, gain in change.scores] == [0, 0]
+
+
+@pytest.mark.parametrize(("folds", "groups"), [("subject", "aabbcc"), ("group", "aaaacc")])
+def test_a_column_forms_the_folds_and_the_default_units(mice, folds, groups):
+    recordings, warnings = group_by_column(folds, annotated(mice), "folds")
+
+    assert ([one.group for one in recordings], warnings) == ([f"{g}1.mp4" for g in groups], [])
+    tested = [tested_recordings.Tested(r.path, 9, r.group, r.events, [], []) for r in recordings]
+    cells = list_all_cells(annotated(mice))
+    units = tested_recordings.units_of(tested, cells, folds=folds)
+    assert (units.column, tested_recordings.describe_leakage(tested, units)) == (folds, "")
+    assert tested_recordings.units_of(tested, cells, "group", folds).number == 2
+
+
+def test_folds_need_two_values(mice):
+    with pytest.raises(ConfigError, match="room"):
+        group_by_column("room", annotated(mice), "folds")
+
+
+def test_a_variable_called_group_sets_n_only_on_request(mice):
+    Path("new.mp4").unlink()
+
+    assert [count_in_training(mice.root, column) for column in ("", "group")] == [3, 2]
+
+
+@pytest.mark.parametrize(("subject", "fold"), [("b", "b1.mp4"), ("", "new.mp4")])
+def test_a_recording_with_only_answers_keeps_its_group(mice, subject, fold):
+    Path("answers.csv").write_text(
+        f"video,start,end,label,answer,subject,Group\nnew.mp4,1,3,groom,yes,{subject},x\n"
+    )
+
+    recordings, warnings = group_by_column("subject", annotated(mice), "folds")
+
+    assert annotated(mice).recordings[-1].group == "x"
+    assert (recordings[-1].group, bool(warnings)) == (fold, not subject)
+
+
+def test_a_review_brings_its_variable_into_the_folds(mice, tmp_path_factory, monkeypatch):
+    monkeypatch.chdir(tmp_path_factory.mktemp("search"))
+    write_search("events.csv", searched("later.avi", (1, 4, "groom", 0.9)))
+    add("events.csv")
+    pd.read_csv("events_reviewed.csv").assign(Room="2").to_csv("events_reviewed.csv", index=False)
+
+    motion(f"label events.csv --into {mice.root}")
+
+    recordings, warnings = group_by_column("room", annotated(mice), "folds")
+    assert (len({recording.group for recording in recordings}), warnings) == (2, [])
+
+
+@pytest.mark.parametrize("video", ["a1.mp4", "a1"])
+def test_a_table_of_marks_without_times_is_reported_and_not_read(mice, video):
+    before = annotated(mice).recordings
+    Path("intervals.csv").write_text(f"video,start,end,label\n{video},,,nothing\n")
+
+    dataset = annotated(mice)
+
+    assert dataset.recordings == before
+    assert "marks" in dataset.unread[Path(mice.root, "intervals.csv")].kind
+
+
+def test_a_mark_with_times_gives_a_zero_beside_labels_of_audacity(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for video in ("a.avi", "b.avi"):
+        searched(video)
+    Path("a.txt").write_text("1.0\t4.0\tgroom\n")
+    Path("intervals.csv").write_text("video,start,end,label\nb.avi,0,20,nothing\n")
+
+    assert time_budget(".")["total"].tolist() == [3, 0]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("source", ["search", "predictions", "table"])
+@pytest.mark.parametrize("label", ["nothing", "Nothing"])
+def test_marks_without_times_replace_no_events(tmp_path, monkeypatch, source, label):
+    monkeypatch.chdir(tmp_path)
+    recording = searched("a.avi", (1, 4, "groom", 0.9))
+    if source == "search":
+        write_search("events.csv", recording)
+        Path("pecks.csv").write_text("video,start,end,label\na.avi,8,8,peck\n")
+    elif source == "predictions":
+        Path("a_predictions.csv").write_text("start,end,label\n1,4,groom\n")
+    else:
+        Path("a.csv").write_text("start,end,what\n1,4,groom\n")
+    Path("intervals.csv").write_text(f"video,start,end,label\na.avi,,,{label}\n")
+    Path("sessions.csv").write_text("video,start,treatment\na.avi,10:30,nothing\n")
+
+    assert time_budget(".")["total"].sum() == 3
+
+
+def test_a_model_of_0_12_is_not_compared_with_itself(tmp_path):
+    (tested,) = evaluate(Recording("a", "a", (BOUT,), ()))
+    (tmp_path / ".report_tested.json").write_bytes(msgspec.json.encode([[tested[:-1]]]))
+
+    assert compare_with_previous(tmp_path / "report.html", [tested]) is None

@@ -1,0 +1,65 @@
+import pytest
+
+from pipelines import load_model
+from pipelines.io.errors import ConfigError, ContractError
+from pipelines.io.provenance import written_by
+from pipelines.labs.inference.model_folder import (
+    CARD,
+    CONFIG,
+    WEIGHTS,
+    check_model_output,
+    write_model,
+)
+from tests.unit.labs.inference.conftest import build_model, build_parts
+
+
+@pytest.fixture
+def folder(tmp_path):
+    """A model of two networks in its folder."""
+    write_model(tmp_path / "mine_model", *build_parts(num_members=2), "# mine\n")
+    return tmp_path / "mine_model"
+
+
+@pytest.mark.slow
+def test_a_folder_gives_the_model_back(folder, videos):
+    model = load_model(folder, "cpu")
+
+    expected = build_model(num_members=2).predict(videos / "0.avi")
+    assert model.predict(str(videos / "0.avi")) == expected
+    assert (folder / CARD).read_text() == f"# mine\n\n{written_by()}\n"
+
+
+@pytest.mark.parametrize(
+    "spoil",
+    [
+        lambda folder: (folder / WEIGHTS).write_bytes(b"x" + (folder / WEIGHTS).read_bytes()[1:]),
+        lambda folder: (folder / WEIGHTS).unlink(),
+        lambda folder: (folder / CONFIG).write_text("{}"),
+    ],
+)
+def test_a_damaged_folder_is_refused(folder, spoil):
+    spoil(folder)
+
+    with pytest.raises(ContractError):
+        load_model(folder)
+
+
+def test_a_folder_without_a_model_is_refused(tmp_path):
+    with pytest.raises(ConfigError):
+        load_model(tmp_path)
+
+
+@pytest.mark.parametrize("name", ["mine", "mine.html"])
+def test_the_error_for_a_path_beside_a_model_names_the_model(folder, name):
+    folder.with_name("mine.html").touch()
+    with pytest.raises(ConfigError, match=r"use .*mine_model"):
+        load_model(folder.with_name(name))
+
+
+def test_an_interrupted_export_may_be_replaced_but_not_foreign_weights(folder):
+    (folder / CONFIG).unlink()
+    check_model_output(folder)
+
+    (folder / CARD).write_text("# Another model")
+    with pytest.raises(ConfigError, match=WEIGHTS):
+        check_model_output(folder)

@@ -1,0 +1,72 @@
+"""Edits in a spreadsheet, together with marks and later rounds."""
+
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from pipelines import time_budget
+from pipelines.labs.labelling.review import open_review
+from tests.searches import motion, searched, write_search
+from tests.unit.labs.labelling.conftest import write_clip
+
+VIDEO, TABLE = "new/a.avi", Path("new/annotations.csv")
+
+
+@pytest.fixture(autouse=True)
+def study(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    write_clip(Path(VIDEO), "down", 20)
+
+
+def review_birds(name, birds, start):
+    events = [(start, start + 1, "groom", 0.9, bird) for bird in birds]
+    open_review(write_search(f"{name}.csv", searched(VIDEO, *events, subjects=birds), model=name))
+    return Path(f"{name}_reviewed.csv")
+
+
+@pytest.mark.parametrize("newcomers", [(), ("chick",)])
+def test_an_excluded_animal_stays_so_in_the_next_round(newcomers):
+    review = review_birds("events", ("cock", "hen"), start=1)
+    rows = pd.DataFrame([{"subject": "cock"}, {"start": 0, "end": 8, "review_status": "reviewed"}])
+    rows = rows.assign(video=VIDEO, label="nothing")
+    pd.concat([pd.read_csv(review)[:1], rows]).to_csv(review, index=False)
+
+    budget = time_budget(review_birds("round2", ("cock", "hen", *newcomers), start=15))
+
+    counts = budget.groupby("subject")["events"].sum().to_dict()
+    assert counts == {"cock": 2} | dict.fromkeys(newcomers, 1)
+    assert "deleted 0" in budget.attrs["methods"]
+
+
+def test_the_methods_count_a_late_class_beside_a_shortened_detection():
+    review = review_birds("events", ("hen",), start=1)
+    dig = {"start": 1.7, "end": 3, "label": "dig", "subject": "hen", "review_status": "added"}
+    mark = {"start": 0, "end": 20, "label": "nothing", "review_status": "reviewed"}
+    rows = pd.DataFrame([dig, mark]).assign(video=VIDEO)
+    pd.concat([pd.read_csv(review).assign(end=1.5), rows]).to_csv(review, index=False)
+
+    assert "annotated 1 event" in time_budget(review).attrs["methods"]
+
+
+@pytest.mark.parametrize(("label", "is_warned"), [("stand", True), ("Rear", False)])
+def test_a_class_that_is_renamed_only_in_unmarked_events_is_named(label, is_warned):
+    rows = f'a.avi,3,4,{label},\na.avi,10,20,nothing,"[""groom"",""rear""]"\n'
+    TABLE.write_text(f"video,start,end,label,reviewed_classes\n{rows}")
+
+    assert ("reviewed_classes" in str(time_budget(TABLE).attrs["assumptions"])) == is_warned
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("routes", "birds"), [([], {"cock"}), (["POST absent"], {"cock", "hen"})])
+def test_a_late_class_needs_a_yes_for_an_animal_without_events(routes, birds):
+    write_clip(Path("new/b.avi"), "right", 5)
+    TABLE.write_text("video,start,end,label,subject\na.avi,1,2,groom,cock\nb.avi,,,nothing,hen\n")
+    handlers = motion("label new")
+    for route in ("POST class", *routes):
+        handlers[route](sent=b'{"name": "dig"}')
+    TABLE.write_text(TABLE.read_text() + "a.avi,4,5,dig,cock,\n")
+
+    subjects = time_budget(TABLE).groupby("label")["subject"].agg(set).to_dict()
+
+    assert subjects == {"dig": birds, "groom": {"cock", "hen"}}

@@ -1,0 +1,336 @@
+"""A study's independent units, as verdicts, intervals and plots count them."""
+
+import json
+import re
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from pipelines import agreement, time_budget
+from pipelines.data.own.csv_adapter import annotated
+from pipelines.io.errors import ConfigError
+from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.events import tested_recordings
+from pipelines.labs.observations.dataset_columns import check_dataset_column, list_extra_cells
+from pipelines.labs.observations.independence import find_units
+from pipelines.labs.observations.validation import Validation
+from pipelines.labs.web_pages import build_recording_page
+from pipelines.settings.datasets import CsvOptions
+from tests.unit.labs.labelling.conftest import write_clip
+
+EACH, THRICE, TWICE = "abcdefghijkl", "aaabbbcccddd", "aabbccddeeff"
+INDIVIDUALS = [f"Individual{number}" for number in "111222333444"]
+# The true n of 12 recordings, the column that gives it, their subjects and their other columns.
+RIGHT_BY_DEFAULT = {
+    "unnamed mice": (12, "video", [""] * 12, {}),
+    "mice on three days": (4, "subject", THRICE, {}),
+    "new residents": (12, "video", ["resident,intruder"] * 12, {}),
+    "residents in group": (4, "group", ["resident,intruder"] * 12, {"group": THRICE}),
+    "pairs on two days": (6, "subject", [f"{pair}1,{pair}2" for pair in TWICE], {}),
+    "cages": (
+        12,
+        "video",
+        ["individual1,individual2", "individual1,individual2,individual3"] * 6,
+        {},
+    ),
+    "one dog": (1, "group", ["Rex"] * 12, {"group": ["Rex"] * 12}),
+    "two arenas": (12, "video", ["left,right"] * 11 + ["left"], {}),
+    "parents": (12, "video", ["Männchen,Weibchen"] * 10 + ["Männchen", "Weibchen"], {}),
+    "a silent intruder": (
+        12,
+        "video",
+        ["Resident mouse,Intruder mouse"] * 11 + ["Resident mouse"],
+        {},
+    ),
+    "tanks": (12, "group", ["1,2,3"] + ["1,2,3,4"] * 11, {"group": EACH}),
+    "litters in group": (6, "group", ["pup1", "pup2"] * 6, {"group": TWICE}),
+    "families": (
+        12,
+        "group",
+        ["child,father", "child,mother", "child,mother"] * 4,
+        {"group": EACH},
+    ),
+    "numbered animals": (4, "subject", INDIVIDUALS, {}),
+}
+DESIGNS = RIGHT_BY_DEFAULT | {
+    "a stimulus": (4, "mouse_id", [f"{mouse},stimulus" for mouse in THRICE], {"mouse_id": THRICE}),
+    "trials in group": (4, "subject", INDIVIDUALS, {"group": EACH}),
+    "treatments in group": (12, "subject", EACH, {"Group": "ab" * 6}),
+    "a camera in group": (12, "subject", EACH, {"group": "a" * 12}),
+    "litters in a variable": (4, "litter", EACH, {"litter": THRICE}),
+    "residents in a variable": (4, "mouse_id", ["resident"] * 12, {"mouse_id": THRICE}),
+}
+
+
+@pytest.fixture(scope="module")
+def videos(tmp_path_factory):
+    root = tmp_path_factory.mktemp("designs")
+    for name in EACH:
+        write_clip(root / f"{name}.avi", "down")
+    return root
+
+
+def count_in_training(root, independent):
+    dataset = annotated(CsvOptions(root=str(root)))
+    check_dataset_column(independent, dataset, "independent")
+    tested = [
+        tested_recordings.Tested(recording.path, 1, recording.group, recording.events, [], [])
+        for recording in dataset.recordings
+    ]
+    return tested_recordings.units_of(tested, [*list_extra_cells(dataset)], independent).number
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("design", DESIGNS)
+def test_a_design_gets_its_true_n(videos, tmp_path, design):
+    number, column, subjects, columns = DESIGNS[design]
+    table = pd.DataFrame({name: [*values] for name, values in columns.items()})
+    table["video"] = [f"{name}.avi" for name in EACH]
+    table["subject"] = [names.split(",") for names in subjects]
+    table = table.explode("subject").assign(start=0, end=0.5, label="groom", dose="low")
+    path, plot = videos / "annotations.csv", tmp_path / "plot.svg"
+    table.to_csv(path, index=False)
+
+    for independent in (column, ""):
+        compared = agreement(path, table, videos=videos, independent=independent).attrs
+        budget = time_budget(path, plot, by="dose", independent=independent).attrs
+
+        counted = compared["totals"][0]["n_independent"]
+        assert re.search(rf"n = ({counted}|\d+ \({counted}\))<", plot.read_text("utf-8"))
+        assert count_in_training(videos, independent) == counted
+        assert compared["notes"] == budget["notes"]
+        if independent:
+            assert (counted, compared["notes"]) == (number, [])
+        elif design in RIGHT_BY_DEFAULT:
+            assert counted == number
+        else:
+            (note,) = compared["notes"]
+            assert f"{column} gives {number}" in note
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("independent", "number"), [("", 5), ("boris_observation", 3)])
+def test_the_videos_of_a_boris_observation_can_count_once(tmp_path, independent, number):
+    observations = {}
+    for name, num_videos in {"a": 2, "b": 2, "c": 1}.items():
+        files = [f"{name}{index}.avi" for index in range(num_videos)]
+        for file in files:
+            write_clip(tmp_path / file, "down")
+        times = [index + seconds for index in range(num_videos) for seconds in (0.1, 0.4)]
+        observations[name] = {
+            "type": "MEDIA",
+            "file": {"1": files},
+            "media_info": {"length": dict.fromkeys(files, 1)},
+            "independent_variables": {"dose": "low"},
+            "events": [[seconds, "", "groom", "", ""] for seconds in times],
+        }
+    ethogram = {"0": {"code": "groom", "type": "State event"}}
+    path, plot = tmp_path / "study.boris", tmp_path / "plot.svg"
+    path.write_text(json.dumps({"behaviors_conf": ethogram, "observations": observations}))
+
+    notes = time_budget(path, plot, by="dose", independent=independent).attrs["notes"]
+
+    assert ("n = 5 (3)<" if independent else "n = 5<") in plot.read_text("utf-8")
+    assert any("boris_observation gives 3" in note for note in notes) == (not independent)
+    assert count_in_training(tmp_path, independent) == number
+
+
+@pytest.fixture
+def mice(tmp_path, monkeypatch):
+    """Three mice, in six, two and two recordings. Only the first one rears."""
+    monkeypatch.chdir(tmp_path)
+    rows = [(f"{day}.avi", 0, (1 + day) / 11, mouse) for day, mouse in enumerate("aaaaaabbcc")]
+    table = pd.DataFrame(rows, columns=["video", "start", "end", "subject"])
+    for video in table["video"]:
+        write_clip(Path(video), "down")
+    return pd.concat([table.assign(label="groom"), table[:6].assign(label="rear")])
+
+
+def count_units(first, second):
+    totals = agreement(first, second).attrs["totals"]
+    assert {row["verdict"] for row in totals} == {"inconclusive"}
+    return {(row["label"], row["measure"]): row["n_independent"] for row in totals}
+
+
+def test_a_nest_without_events_does_not_join_the_other_hens(mice):
+    table = pd.concat(
+        [mice[:9].assign(subject="hen"), mice[9:10].assign(subject="", label="nothing")]
+    )
+
+    assert agreement(table, table).attrs["totals"][0]["n_independent"] == 10
+
+
+def test_nothing_is_assumed_if_all_columns_agree():
+    assert not find_units("12", [("1", "subject", "m1"), ("2", "subject", "m2")]).alternatives
+
+
+def test_a_comparison_takes_its_units_from_a_table_of_variables(mice):
+    variables = pd.DataFrame({"subject": [*"abc"], "Litter": [*"xxy"]})
+
+    total = agreement(mice, mice, variables=variables, independent="litter").attrs["totals"][0]
+
+    assert (total["n_independent"], total["unit"]) == (2, "Litter")
+    with pytest.raises(ConfigError, match="Litter"):
+        agreement(mice, mice, variables=variables, independent="group")
+
+
+def test_an_animal_without_events_keeps_its_recording_in_its_unit(mice):
+    residents = mice[:10].assign(mouse_id=mice["subject"][:10], subject="resident")
+    events = pd.concat([residents[1:], residents.assign(subject="intruder")])[mice.columns]
+    variables = residents[["video", "subject", "mouse_id"]]
+
+    compared = agreement(events, events, variables=variables, independent="mouse_id")
+
+    assert compared.attrs["totals"][0]["n_independent"] == 3
+
+
+@pytest.mark.parametrize("missing", ["NA", "N/A"])
+@pytest.mark.parametrize(("column", "independent"), [("id", "id"), ("group", ""), ("subject", "")])
+def test_a_missing_value_joins_no_recordings(missing, column, independent):
+    values = zip("12345", ["a", "a", "b", missing, missing], strict=True)
+
+    units = find_units("12345", [(video, column, value) for video, value in values], independent)
+
+    assert units.number == 4
+    assert f"{missing} in {column}" in units.describe_assumption()
+
+
+def test_a_comparison_names_a_missing_value_of_the_chosen_column(mice):
+    (note,) = agreement(mice, mice.assign(litter="NA"), independent="litter").attrs["notes"]
+
+    assert "NA in litter" in note
+
+
+def test_a_group_without_values_is_not_the_default(mice):
+    assert count_units(mice, mice.assign(group="NA"))["groom", "total"] == 3
+
+
+def test_values_that_differ_in_case_stay_apart_and_are_named():
+    units = find_units("12", [("1", "id", "M1"), ("2", "id", "m1")], "id")
+
+    assert units.number == 2
+    assert {"M1", "m1"} <= {*units.describe_assumption().split()}
+
+
+def test_a_value_is_not_split(mice):
+    grouped = mice.assign(group="room 1 | " + mice["subject"])
+
+    assert count_units(mice, grouped)["groom", "total"] == 3
+
+
+def test_a_chapter_without_events_belongs_to_the_animal_of_its_observation(tmp_path):
+    observations = {}
+    for mouse in "ab":
+        lengths = {f"{mouse}1.avi": 1, f"{mouse}2.avi": 1}
+        for name in lengths:
+            write_clip(tmp_path / name, "down")
+        observations[mouse] = {
+            "type": "MEDIA",
+            "file": {"1": [*lengths]},
+            "media_info": {"length": lengths},
+            "events": [[time, mouse, "groom", "", ""] for time in (0.2, 0.5)],
+        }
+    ethogram = {"0": {"code": "groom", "type": "State event"}}
+    project = json.dumps({"behaviors_conf": ethogram, "observations": observations})
+    first, second = tmp_path / "first.boris", tmp_path / "second.boris"
+    first.write_text(project)
+    assert count_in_training(tmp_path, "subject") == 2
+
+    second.write_text(project)
+    assert agreement(first, second, independent="subject").attrs["totals"][0]["n_independent"] == 2
+
+
+def test_a_group_may_be_named_after_its_first_recording():
+    tested = [
+        tested_recordings.Tested(video, 9, group, [Event(1, 2, "rear")], [], [])
+        for video, group in zip("1234", "1133", strict=True)
+    ]
+
+    assert tested_recordings.units_of(tested).number == 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("track", ["", "track_0"])
+def test_either_side_names_the_animals(mice, track):
+    model = mice.assign(subject=track)
+
+    counts = count_units(mice, model)
+
+    assert (counts["groom", "total"], counts["rear", "mean_duration"]) == (3, 1)
+    assert counts == count_units(model, mice)
+
+
+@pytest.mark.parametrize(("groups", "number"), [("xxxxxxxxxx", 1), ("uuuxxxyyy ", 4)])
+def test_groups_come_before_subjects(mice, groups, number):
+    grouped = mice.assign(group=pd.Series([*groups]).str.strip())
+
+    assert count_units(mice, grouped)["groom", "total"] == number
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("by", "size"), [("dose", "n = 4 (2)"), ("Group", "n = 4 (1)")])
+def test_a_level_with_one_unit_has_one(mice, by, size):
+    events = mice[:10].assign(**{by: ["high"] * 6 + ["low"] * 4})
+
+    notes = time_budget(events, "plot.svg", by=by).attrs["notes"]
+
+    assert {*re.findall(r"n = [^<]+", Path("plot.svg").read_text("utf-8"))} == {"n = 6 (1)", size}
+    assert any("by group" in note for note in notes) == (by == "Group")
+
+
+@pytest.mark.parametrize("is_tracked", [False, True])
+def test_cross_validation_counts_the_same_units(is_tracked):
+    tested = []
+    for video, mouse in zip("123456", "aabbcc", strict=True):
+        events, tracks = [Event(1, 2, "rear", mouse)], [mouse if is_tracked else ""]
+        tested.append(tested_recordings.Tested(video, 9, video, events, [], [], tracks))
+
+    assert len(tested_recordings.tallies_of(tested)) == 3
+    assert Validation(tested_recordings.pairs_of(tested)).summarise()[0].n_independent == 3
+
+
+@pytest.mark.parametrize(("groups", "is_split"), [("1234", True), ("xxxx", True), ("xxyy", False)])
+def test_a_unit_in_several_folds_is_reported(groups, is_split):
+    tested = [
+        tested_recordings.Tested(video, 9, group, [Event(1, 2, "rear", mouse)], [], [])
+        for video, mouse, group in zip("1234", "aabb", groups, strict=True)
+    ]
+    units = tested_recordings.units_of(tested, independent="subject")
+
+    assert ("--folds subject" in tested_recordings.describe_leakage(tested, units)) == is_split
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("column", ["subject", "Mouse"])
+def test_the_table_of_variables_may_name_the_animals(mice, column):
+    variables = mice[:10][["video", "subject"]].rename(columns={"subject": column}).assign(dose="1")
+
+    time_budget(mice[:10].drop(columns="subject"), "plot.svg", variables=variables, by="dose")
+
+    assert "n = 10 (3)" in Path("plot.svg").read_text("utf-8")
+
+
+@pytest.mark.parametrize(("groups", "is_warned"), [("1234", True), ("xx34", True), ("xxyy", False)])
+def test_the_training_report_warns_of_recordings_without_a_group(groups, is_warned):
+    tested = [
+        tested_recordings.Tested(video, 9, group, [Event(1, 2, "rear", "Rex")], [(0, 9)], [])
+        for video, group in zip("1234", groups, strict=True)
+    ]
+
+    assert ("group" in str(build_recording_page.notes(tested, ["rear"], Path()))) == is_warned
+
+
+@pytest.mark.slow
+def test_the_tables_title_for_the_subjects_is_refused_with_advice_that_works(mice):
+    variables = mice[:10][["video", "subject"]].rename(columns={"subject": "mouse_id"})
+    events = pd.concat([mice, mice.assign(subject="stimulus")])
+    with pytest.raises(ConfigError, match="empty column subject"):
+        agreement(events, events, variables=variables, independent="mouse_id")
+    with pytest.raises(ConfigError, match="empty column subject"):
+        time_budget(events, variables=variables, independent="mouse_id")
+
+    variables.assign(subject="").to_csv("mice.csv", index=False)
+    compared = agreement(events, events, variables="mice.csv", independent="mouse_id")
+
+    assert compared.attrs["totals"][0]["n_independent"] == 3

@@ -1,0 +1,92 @@
+"""Two track files are one recording only if that is shown."""
+
+import os
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from pipelines.data.own.csv_adapter import annotated
+from pipelines.io.errors import DatasetError
+from pipelines.labs.inference.paths import video_paths
+from pipelines.labs.tracks.track_files import find_track_files, tracks_without_video
+from pipelines.settings.datasets import CsvOptions
+from tests.pose_recordings import SCORER
+
+EXPORTS = "labels.000_top.analysis", "labels.001_top.analysis"
+
+
+def write(root, names, seeds):
+    paths = [root / f"{name}.csv" for name in names]
+    for number, (path, seed) in enumerate(zip(paths, seeds, strict=True)):
+        walk = 200 + np.random.default_rng(seed).normal(0, 3, (200, 2)).cumsum(axis=0)
+        walk += np.random.default_rng(number).normal(0, 0.2, walk.shape)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        pd.DataFrame(walk, columns=["x", "y"]).rename_axis("frame").to_csv(path)
+        os.utime(path, (10 * number,) * 2)
+        path.with_name("track_settings.csv").write_text("fps\n10\n")
+    return paths
+
+
+def events_by_recording(root, names):
+    rows = "".join(f"{name},{n},{n + 1},rest\n" for n, name in enumerate(names))
+    (root / "annotations.csv").write_text(f"video,start,end,label\n{rows}")
+    recordings = annotated(CsvOptions(root=str(root))).recordings
+    return {one.path: [event.start for event in one.events] for one in recordings}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("names", "may_be_two"),
+    [
+        (EXPORTS, True),
+        (("raw/top", "filtered/top_filtered"), True),
+        (("top", "top - Copy"), True),
+        (("top", "top_2"), True),
+        ((f"top{SCORER}", f"top{SCORER}0_filtered"), False),
+        ((f"top{SCORER}", f"top{SCORER} (1)"), False),
+        (("mouse_DLC_day1", "mouse_DLC_day2"), False),
+        (("top.avi", "top.mp4"), False),
+    ],
+)
+@pytest.mark.parametrize("is_listed", [False, True])
+def test_related_names_are_one_recording_if_the_positions_agree(
+    tmp_path, names, may_be_two, is_listed
+):
+    def count(seeds):
+        paths = write(tmp_path / str(seeds[1]), names, seeds)
+        return len(
+            video_paths([*map(str, paths if is_listed else [tmp_path / str(seeds[1])])], "also")
+        )
+
+    assert count([7, 7]) == 1
+    if may_be_two:
+        assert count([7, 8]) == 2
+    else:
+        with pytest.raises(DatasetError) as error:
+            count([7, 8])
+        assert all(name in str(error.value) for name in names)
+
+
+def test_exports_of_videos_with_one_name_keep_their_events(tmp_path):
+    first, second = (path.name for path in write(tmp_path, EXPORTS, [7, 8]))
+    assert events_by_recording(tmp_path, [first, second]) == {first: [0], second: [1]}
+    with pytest.raises(DatasetError, match=f"{first}.*{second}"):
+        events_by_recording(tmp_path, ["top.mp4"])
+    (tmp_path / second).unlink()
+    assert events_by_recording(tmp_path, [first, second]) == {first: [0]}
+    with pytest.raises(DatasetError, match="session1"):
+        events_by_recording(tmp_path, ["session0/top.mp4", "session1/top.mp4"])
+
+
+def test_the_annotated_copy_is_the_recording(tmp_path):
+    paths = write(tmp_path, ["top", "top_smoothed"], [7, 7])
+    assert tracks_without_video(tmp_path) == paths[:1]
+    assert events_by_recording(tmp_path, ["top_smoothed"]) == {paths[1].name: [0]}
+
+
+@pytest.mark.parametrize("names", [EXPORTS, ("top", "top_2")])
+def test_a_video_does_not_get_the_tracks_of_another(tmp_path, names):
+    write(tmp_path, names, [7, 8])
+    with pytest.raises(DatasetError, match=names[1]):
+        find_track_files([tmp_path / "top.mp4"])

@@ -1,0 +1,67 @@
+import base64
+import io
+
+import numpy as np
+import pytest
+from PIL import Image, ImageColor
+
+from pipelines.io.colours import PALETTE
+from pipelines.io.provenance import written_by
+from pipelines.labs.events.decoding import DetectedEvent
+from pipelines.labs.events.detections import Detections, Searched
+from pipelines.labs.web_pages.build_new_recordings_page import detections_report
+from tests.browser import Browser
+from tests.unit.labs.labelling.conftest import write_clip
+
+
+@pytest.mark.slow
+def test_the_page_shows_ethogram_budget_and_the_least_confident_event_first(tmp_path):
+    video, page, label = tmp_path / "day.avi", tmp_path / "page.html", "<b>wave</b>"
+    write_clip(video, "down", seconds=10)
+    events = [DetectedEvent(1, 3, label, 0.9, "hen"), DetectedEvent(5, 5, "peck", 0.3, "cock")]
+    searched = [Searched(str(video), 10, 10, events, ["hen", "cock"])]
+
+    detections = Detections(searched, (label, "peck"), skipped={"<i>night</i>.avi": "truncated"})
+    page.write_text(detections_report("page", detections), "utf-8")
+
+    with Browser(tmp_path / "profile") as browser:
+        browser.open(page, width=400)
+
+        def texts(selector):
+            return browser.ask(
+                f"[...document.querySelectorAll('{selector}')].map(e => e.innerText)"
+            )
+
+        assert texts(".row > span")[:4] == [
+            f"hen: {label}",
+            "hen: peck",
+            f"cock: {label}",
+            "cock: peck",
+        ]
+        assert "<i>night</i>.avi: truncated" in texts(".note")[0]
+        assert texts("footer") == [written_by()]
+        assert "30 %" in texts("figcaption")[0]
+        assert texts("tbody tr:first-child td")[:3] == ["1", "2.0", "20.0"]
+        assert browser.ask("[...document.images].map(e => e.naturalWidth > 0)") == [True, True]
+        assert browser.ask("document.documentElement.scrollWidth") <= 400
+
+
+@pytest.mark.slow
+def test_the_shortest_events_are_visible_in_the_ethogram(tmp_path):
+    starts, page = range(0, 601, 10), tmp_path / "page.html"
+    events = [DetectedEvent(start, start + 0.1, "rear", 0.5) for start in starts]
+    page.write_text(
+        detections_report("page", Detections([Searched("a.csv", 600.1, 10, events)], ["rear"])),
+        "utf-8",
+    )
+
+    with Browser(tmp_path / "profile") as browser:
+        browser.open(page, width=1366)
+        browser.ask("document.querySelector('.track').scrollIntoView({block: 'center'})")
+        top = browser.ask("document.querySelector('.track').getBoundingClientRect().top")
+        image = Image.open(
+            io.BytesIO(base64.b64decode(browser.tell("Page.captureScreenshot")["data"]))
+        )
+
+    pixels = np.asarray(image.convert("RGB"))[round(top) + 10]
+    assert (pixels == ImageColor.getrgb(PALETTE[0])).all(axis=1).sum() == len(starts)

@@ -7,15 +7,12 @@ validation: {omitted_files: warn, absolute_links: warn, unrecognized_links: warn
 
 nav:
   - Home: index.md
-  - concepts.md
-  - installation.md
-  - Tutorials: [tutorial_clips.md, tutorial_recordings.md, tutorial_method.md]
-  - pretrain.md
-  - extract.md
-  - Clips: [training.md, groups.md, labelling.md, inference.md, export.md, encoders.md, leaderboard.md]
-  - Recordings: [recordings.md, review.md, marks.md, animals.md, budgets.md, totals.md, many_recordings.md, results_recordings.md]
-  - The papers: [results.md, generated/ucf101_tables.md, tables.md, own_code.md, own_code_examples.md, papers.md, datasets.md, figures.md, table5.md, gpu.md, long_runs.md, reruns.md, storage.md, cluster.md, costs.md]
-  - Reference: [commands.md, clip_rules.md, study_rules.md, review_rules.md, tracks.md, systems.md, methods.md, api.md, settings.md, artifacts.md, speed.md, data_sources.md, upgrading.md, CHANGELOG.md]
+  - Start: [concepts.md, installation.md, tutorial_method.md, tutorial_clips.md, tutorial_recordings.md]
+  - The papers: [motionfit.md, modist.md, mosi.md, video_la_idt.md, pretrain.md, results.md, generated/ucf101_tables.md, tables.md, own_code.md, datasets.md, figures.md, extract.md]
+  - Running: [reruns.md, cluster.md, gpu.md, costs.md]
+  - Clips: [training.md, inference.md, encoders.md, leaderboard.md]
+  - Recordings: [recordings.md, review.md, marks.md, animals.md, budgets.md, totals.md, results_recordings.md]
+  - Reference: [commands.md, rules.md, methods.md, api.md, settings.md, artifacts.md, data_sources.md, upgrading.md, CHANGELOG.md]
   - Development: [CONTRIBUTING.md, architecture.md, extending.md]
 
 theme:

@@ -1,4 +1,4 @@
-"""Measure each flow method's error and CPU time on two pairs of Middlebury's, for docs/speed.md.
+"""Measure each flow method's error and CPU time on two pairs of Middlebury's, for docs/costs.md.
 
     python -m docs.scripts.compare_flow_methods FOLDER RAFT_SMALL_WEIGHTS
 

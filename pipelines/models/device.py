@@ -187,7 +187,7 @@ def channels_last(module: nn.Module) -> None:
 
 
 # Environment variable for the setting compute.compile_networks. Only `Backbone.run_stages` is
-# compiled; objectives and hooks run eagerly. docs/speed.md has the speed-up.
+# compiled; objectives and hooks run eagerly. docs/costs.md has the speed-up.
 VARIABLE = "PIPELINE_COMPILE_NETWORKS"
 COMPILERS = ("gcc", "clang", "cc")
 

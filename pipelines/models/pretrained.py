@@ -18,7 +18,7 @@ RULE = "that trained it"
 
 
 def load_backbone(path: str | Path, backbone: str | None = None) -> nn.Module:
-    """Load a network without its classifier, to fine-tune it [in PyTorch](export.md#in-pytorch).
+    """Load a network without its classifier, to fine-tune it [in PyTorch](inference.md#in-pytorch).
 
     Args:
         path: The folder that `motion pretrain` wrote, or the `model.pt` of any training.

@@ -43,7 +43,7 @@ def adopt_checkpoint(plan: Plan, preset: str, stage: Stage) -> None:
             if origin.kind == "row" and not origin.is_edit:
                 advice = (
                     "the row defines its backbone, so name the checkpoint only in the `changes` "
-                    "of your own table (docs/long_runs.md)"
+                    "of your own table (docs/gpu.md#long-trainings)"
                 )
             raise OtherBackboneError(
                 f"{path}: expected a {configured}, found a {backbone}; {advice}"

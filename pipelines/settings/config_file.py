@@ -199,8 +199,8 @@ class ComputeConfig(Config):
     # Interval between training checkpoints; null means 60 on a CPU, and 600 on a GPU, which waits
     # while they are written.
     checkpoint_seconds: Positive | None = None
-    # [Intermediate networks](long_runs.md) that each pretraining keeps, at equal intervals; null
-    # means 5 if its schedule counts epochs, as the papers' do, and otherwise 0.
+    # [Intermediate networks](gpu.md#long-trainings) that each pretraining keeps, at equal
+    # intervals; null means 5 if its schedule counts epochs, as the papers' do, and otherwise 0.
     kept_checkpoints: Annotated[int, Meta(ge=0)] | None = None
     # Delete decoded frames after the last job of the run that reads them. Request all tables in one
     # command: a later run decodes the frames again, and repeats the tests that read them.
@@ -210,7 +210,7 @@ class ComputeConfig(Config):
     # `always` is an error on a CPU.
     sync_batch_norm: Literal["auto", "always", "never"] = "auto"
     # Use torch.compile. Compiling takes half a minute and raises throughput by up to 50 % on a GPU
-    # in bfloat16 (docs/speed.md). Results differ by rounding.
+    # in bfloat16 (docs/costs.md). Results differ by rounding.
     compile_networks: bool = False
 
 

@@ -15,7 +15,7 @@ MAX_SMALL_VIDEOS = 15_000  # UCF101 has 13,320.
 
 
 class StorageConfig(Config):
-    """Codecs of all presets' shards (docs/storage.md). With null, existing shards keep theirs.
+    """Codecs of all presets' shards (docs/costs.md). With null, existing shards keep theirs.
 
     Changing a codec computes its shards again, and everything that was trained on them.
     """

@@ -153,7 +153,7 @@ def non_finite_error(
         advice = (
             "Values above 65,504 overflow in float16, and a resumed run repeats this step. Set the "
             "recipe's precision to bfloat16 or float32, or lower the learning rate. Both start a "
-            "new training, which can begin from a kept checkpoint (docs/long_runs.md)"
+            "new training, which can begin from a kept checkpoint (docs/gpu.md#long-trainings)"
         )
     return NonFiniteError(
         f"{facts['label']}: {text} at step {facts['step']}, learning rate "

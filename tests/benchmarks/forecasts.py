@@ -4,8 +4,8 @@ In an empty folder, with the clone on PYTHONPATH and a simulated GPU:
 
     python -m tests.simulated_cuda.machines "RTX 4090" python -m tests.benchmarks.forecasts
 
-It writes forecasts.csv: the steps of docs/table5.md on 16 cores, each without the jobs of earlier
-steps, its cheap checks, each paper's main table on 16 and 32 cores, and the totals of each paper.
+It writes forecasts.csv: the steps of docs/motionfit.md on 16 cores, each without the jobs of
+earlier steps, its cheap checks, each paper's main table on 16 and 32 cores, and each paper's total.
 Kinetics has 340 x 256 px, except in the rows with 720p.
 """
 

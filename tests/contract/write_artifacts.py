@@ -100,7 +100,7 @@ ARTIFACTS = {
     "sweep": ("build_sweep.out", "tables.build_sweep:TrialRow"),
     "plan": ("build_plan.out", "costs.estimates:PlanRow"),
     # These have no section.
-    "annotations, as in labelling.md": ("generate_demo.annotations", ""),
+    "annotations, as in training.md#label-clips": ("generate_demo.annotations", ""),
     "digests of its runs' files": ("learn_classifiers.out", ""),
     "detections, for join_events": ("search_recording.out", ""),
     "events and time budget, as from motion find": ("join_events.*", ""),
@@ -142,7 +142,8 @@ with h5py.File(path) as file:
     fields = file["fields"][offsets[0] : offsets[1]] / file.attrs["units_per_px"]
 ```
 
-Frames, and flow and edges with a [compact codec](storage.md), have one packet of bytes per row.
+Frames, and flow and edges with a [compact codec](costs.md#storage), have one packet of bytes
+per row.
 These functions read the video at an index of an open shard:
 
 ```python
@@ -191,7 +192,7 @@ are no longer referenced, and `motion clean --remove` removes them.
 `{labels}` is a name such as `demo.split1`, and `{source}` one or more of these, joined by `+`.
 `{teacher}` looks like `demo.split1.flow.seed0`, and `{shard}` like `0000-of-0004`. `{labelled}` is
 labelled, unlabelled or student. `{hash}` is the content hash of a recording's
-[features](many_recordings.md#stored-features).
+[features](recordings.md#stored-features).
 """
 OTHER_FILES = """\
 Other files:
@@ -205,8 +206,9 @@ Other files:
 - `results/.{target}_scores.json` holds the scores that the report shows as "92 % last time".
 - `history.csv`, `steps.csv`, `tensorboard/` and `batch.png` beside a training's history are its
   [live curves and its first batch](figures.md#training-curves).
-- `checkpoints/` beside a pretraining's model holds [intermediate networks](long_runs.md) in the
-  same format, and `.monitor.json` lists the inputs of its k-NN monitor.
+- `checkpoints/` beside a pretraining's model holds
+  [intermediate networks](gpu.md#long-trainings) in the same format, and `.monitor.json` lists
+  the inputs of its k-NN monitor.
 - `scratch/` holds checkpoints of interrupted training jobs, and `non_finite.json` with the step
   and the videos that produced a NaN.
 - `scratch/` also holds caches of single videos' features, from which a changed shard is rebuilt:

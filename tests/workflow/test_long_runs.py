@@ -1,4 +1,4 @@
-"""The examples of docs/long_runs.md, on a training that is probed, killed and monitored."""
+"""The examples of docs/gpu.md, on a training that is probed, killed and monitored."""
 
 import json
 import os
@@ -23,7 +23,7 @@ from tests.workflow.workspace import REPOSITORY, environment
 
 pytestmark = pytest.mark.slow
 
-PAGE = (REPOSITORY / "docs/long_runs.md").read_text("utf-8")
+PAGE = (REPOSITORY / "docs/gpu.md").read_text("utf-8")
 FOLDER = "results/pretraining/smoke/rgb_contrast/demo_smoke.split1/seed0"
 MODEL = f"{FOLDER}/model.pt"
 

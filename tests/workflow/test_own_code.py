@@ -61,7 +61,7 @@ def test_the_trial_has_the_users_libraries_and_a_process_group(workspace, tmp_pa
 
 
 def test_the_manuals_examples_train_their_backbone(workspace):
-    page = (REPOSITORY / "docs/own_code_examples.md").read_text("utf-8")
+    page = (REPOSITORY / "docs/own_code.md").read_text("utf-8").partition("## Examples")[2]
     files = dict(re.findall(r"\*\*`(\S+)`\*\*\s+```\w+\n(.*?)```", page, re.DOTALL))
     work = workspace(**yaml.safe_load(files.pop("examples.yaml")))
     for name, text in files.items():

@@ -61,7 +61,7 @@ def test_a_copy_is_a_module_but_does_not_know_its_frames(model, tmp_path, make_v
 
 
 def test_the_manuals_fine_tuning_changes_the_backbone(model):
-    page = (REPOSITORY / "docs/export.md").read_text("utf-8")
+    page = (REPOSITORY / "docs/inference.md").read_text("utf-8")
     code = re.search(r"## In PyTorch.*?```python\n(.*?)```", page, re.DOTALL)[1]
     names = {}
 

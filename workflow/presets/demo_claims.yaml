@@ -1,4 +1,4 @@
-# The smallest trainings that show the papers' claims on dataset demo_claims (docs/papers.md). All values were chosen on
+# The smallest trainings that show the papers' claims on dataset demo_claims (docs/tables.md#paper-or-official-code). All values were chosen on
 # clips generated with another seed, 100. Each method and its baseline share their settings and their number of steps.
 base: demo
 frames: {size: [28, 28], target_fps: null}

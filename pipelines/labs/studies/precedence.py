@@ -1,6 +1,6 @@
 """Decide which file counts for a recording, animal and behaviour, and say why.
 
-docs/study_rules.md has the rules, in the order of `choose_observations`.
+docs/rules.md has the rules, in the order of `choose_observations`.
 """
 
 from collections import defaultdict

@@ -37,7 +37,7 @@ def export(folder, name, library, modality="rgb", config=None):
 
 def run_snippet(folder, file_name):
     """Run the docs' code that loads a file; return its clips and features."""
-    page = Path(__file__).parents[3] / "docs/export.md"
+    page = Path(__file__).parents[3] / "docs/inference.md"
     snippets = re.findall(r"```python\n(.*?)```", page.read_text("utf-8"), re.DOTALL)
     [code], names = (code for code in snippets if file_name in code), {}
     with contextlib.chdir(folder):

@@ -1,4 +1,4 @@
-"""The cheap checks of docs/table5.md."""
+"""The cheap checks of docs/motionfit.md."""
 
 import shutil
 from pathlib import Path

@@ -27,8 +27,8 @@ rule index_artifact:
     """List one artifact of a whole dataset. `owner` is a preset or a target."""
     input:
         settings=settings_of(artifacts.index_artifact),
-        stored=files("{stored}", artifacts.index_artifact),
-        skipped_tables=files("{skipped}", artifacts.index_artifact),
+        stored=listed_by(artifacts.index_artifact, "stored"),
+        skipped_tables=listed_by(artifacts.index_artifact, "skipped"),
         stand_in=computed(artifacts.stand_in_for_deleted),
     output:
         out="results/artifacts/{owner}/{dataset}/{artifact}.parquet",

@@ -38,7 +38,7 @@ rule compare_motion:
     input:
         settings=settings_of(classifiers.compare_motion),
         # Outputs of describe_motion for the datasets.
-        features=files("{features}", classifiers.compare_motion),
+        features=listed_by(classifiers.compare_motion, "features"),
     output:
         out="results/matches/{datasets}.h5",
     log:

@@ -11,6 +11,8 @@ computes from the configuration.
 which holds the hashes of upstream stages. `{shard}`, unless it is a wildcard, expands to all shards.
 A placeholder without a value means that the job has no such input.
 
+`listed_by(FUNCTION, KEY)` is the paths that this function gives its `Stage` as `KEY=`.
+
 A rule's `shell` is one `python -m` command. pipelines/runner/jobs.py runs it without a shell and
 writes its output to the rule's `log`, so it can have no redirection, pipe or variable. A
 `localrule` finishes faster than a cluster would schedule it.
@@ -84,6 +86,7 @@ with stopping():
 
 settings_of, command_of, files = planned.settings_of, planned.command_of, planned.files
 computed, uncompared, download_for = planned.computed, planned.uncompared, planned.download_for
+listed_by = planned.listed_by
 # Moving a dataset's videos re-runs nothing.
 root = uncompared(Plan.root)
 

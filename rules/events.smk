@@ -71,11 +71,11 @@ rule learn_events:
     input:
         settings=settings_of(events.learn_events),
         # Outputs of extract_steps.
-        features=files("{features}", events.learn_events),
-        encoder=files("{looks_encoder}", events.learn_events),
+        features=listed_by(events.learn_events, "features"),
+        encoder=listed_by(events.learn_events, "looks_encoder"),
         # With the video network: its inputs, and the outputs of train_network.
-        maps=files("{maps}", events.learn_events),
-        networks=files("{networks}", events.learn_events),
+        maps=listed_by(events.learn_events, "maps"),
+        networks=listed_by(events.learn_events, "networks"),
         # Legacy: only a job that version 0.2 or 0.3 has finished keeps this input.
         videos=files(PROBED, events.learn_events),
     output:
@@ -100,8 +100,8 @@ rule learn_fast_detector:
     """The command is learn_events."""
     input:
         settings=settings_of(events.learn_fast_detector),
-        maps=files("{maps}", events.learn_fast_detector),
-        networks=files("{networks}", events.learn_fast_detector),
+        maps=listed_by(events.learn_fast_detector, "maps"),
+        networks=listed_by(events.learn_fast_detector, "networks"),
     output:
         tested="results/events/{target}/fast/tested.parquet",
         model="results/events/{target}/fast/model.safetensors",
@@ -149,7 +149,7 @@ rule join_events:
     input:
         settings=settings_of(events.join_events),
         # Outputs of search_recording.
-        searched=files("{files}", events.join_events),
+        searched=listed_by(events.join_events, "files"),
     output:
         out="results/events/{target}/{dataset}.csv",
         budget="results/events/{target}/{dataset}_budget.csv",
@@ -170,7 +170,7 @@ rule join_events:
 rule build_new_recordings_page:
     input:
         settings=settings_of(events.build_new_recordings_page),
-        searched=files("{files}", events.build_new_recordings_page),
+        searched=listed_by(events.build_new_recordings_page, "files"),
         # The report comes with the tables.
         table="results/events/{target}/{dataset}.csv",
     output:

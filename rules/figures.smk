@@ -26,7 +26,7 @@ rule draw_motion:
 rule draw_training:
     input:
         settings=settings_of(figures.draw_training),
-        history=files("{history}", figures.draw_training),
+        history=listed_by(figures.draw_training, "history"),
     output:
         **figure("training/{run}", "Training curves", "{run}"),
     log:
@@ -45,7 +45,7 @@ rule draw_training:
 rule draw_classes:
     input:
         settings=settings_of(figures.draw_classes),
-        runs=files("{runs}", figures.draw_classes),
+        runs=listed_by(figures.draw_classes, "runs"),
     output:
         **figure("classes/{target}/{row}", "Accuracy per class", "{target}: {row}"),
     log:
@@ -67,7 +67,7 @@ rule draw_clusters:
         index=files(INDEX, figures.draw_clusters),
         frames=files(FRAMES, figures.draw_clusters),
         source=SOURCE,
-        model=files("{model}", figures.draw_clusters),
+        model=listed_by(figures.draw_clusters, "model"),
     output:
         **figure(
             "clusters/{preset}/{recipe}/{source}/seed{seed}/k{num_clusters}",
@@ -103,7 +103,7 @@ rule draw_learned_clusters:
         index=files(INDEX, figures.draw_learned_clusters),
         frames=files(FRAMES, figures.draw_learned_clusters),
         source=SOURCE,
-        model=files("{model}", figures.draw_learned_clusters),
+        model=listed_by(figures.draw_learned_clusters, "model"),
         assignments=files(
             "results/clustering/vectors/{clusters}/{source}/assignments.parquet",
             figures.draw_learned_clusters,
@@ -174,8 +174,8 @@ rule draw_attention:
         settings=settings_of(figures.draw_attention),
         index=files(INDEX, figures.draw_attention),
         frames=files(FRAMES, figures.draw_attention),
-        models=files("{models}", figures.draw_attention),
-        predictions=files("{predictions}", figures.draw_attention),
+        models=listed_by(figures.draw_attention, "models"),
+        predictions=listed_by(figures.draw_attention, "predictions"),
     output:
         **figure(
             "attention/{target}/{protocol}/{row}-{other}",
@@ -203,7 +203,7 @@ rule draw_pretext:
         frames=files(FRAMES, figures.draw_pretext),
         flow=files(FLOW, figures.draw_pretext),
         source=SOURCE,
-        model=files("{model}", figures.draw_pretext),
+        model=listed_by(figures.draw_pretext, "model"),
     output:
         **figure(
             "pretext/{preset}/{recipe}/{source}/seed{seed}",

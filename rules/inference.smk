@@ -3,7 +3,7 @@ rule export_model:
     input:
         settings=settings_of(inference.export_model),
         # The comparison and its models, or the outputs of learn_events.
-        files=files("{files}", inference.export_model),
+        files=listed_by(inference.export_model, "files"),
     output:
         "results/{target}_model/config.json",
         "results/{target}_model/model.safetensors",
@@ -25,7 +25,7 @@ rule export_fast_model:
     """The command is export_finder."""
     input:
         settings=settings_of(inference.export_fast_model),
-        files=files("{files}", inference.export_fast_model),
+        files=listed_by(inference.export_fast_model, "files"),
     output:
         "results/{target}_fast/config.json",
         "results/{target}_fast/model.safetensors",
@@ -49,8 +49,8 @@ rule predict_videos:
         model="results/{target}_model/config.json",
         videos=PROBED,
         # Stored outputs of describe_motion or encode_videos, and of describe_looks.
-        features=files("{features}", inference.predict_videos),
-        looks=files("{looks}", inference.predict_videos),
+        features=listed_by(inference.predict_videos, "features"),
+        looks=listed_by(inference.predict_videos, "looks"),
     output:
         out="results/predictions/{target}/{dataset}/shard-{shard}.parquet",
     log:

@@ -50,7 +50,7 @@ rule export_network:
     """Write the folder of `motion pretrain`, from the target `{pool}_pretrain`."""
     input:
         settings=settings_of(exports.export_network),
-        model=files("{model}", exports.export_network),
+        model=listed_by(exports.export_network, "model"),
     output:
         out="results/{pool}_{pretext}/model.pt",
         frames_file="results/{pool}_{pretext}/frames.json",

@@ -89,9 +89,9 @@ rule train_student:
 rule export_student:
     input:
         settings=settings_of(student.export_student),
-        student_tests=files("{student_tests}", student.export_student),
+        student_tests=listed_by(student.export_student, "student_tests"),
         teacher_tests=files("{teacher_runs}/test.parquet", student.export_student),
-        weights=files("{student_weights}", student.export_student),
+        weights=listed_by(student.export_student, "student_weights"),
         teacher=files("{final_teacher}/test.safetensors", student.export_student),
         network=files(IMAGE_NETWORK, student.export_student),
         manifest=files("results/data/{dataset}/manifest.parquet", student.export_student),

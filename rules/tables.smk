@@ -2,7 +2,7 @@ checkpoint compare_methods:
     input:
         settings=settings_of(tables.compare_methods),
         videos=files("results/data/{dataset}/manifest.parquet", tables.compare_methods),
-        predictions=files("{predictions}", tables.compare_methods),
+        predictions=listed_by(tables.compare_methods, "predictions"),
     output:
         out="results/{target}.csv",
     log:
@@ -23,8 +23,9 @@ rule build_table:
     input:
         settings=settings_of(tables.build_table),
         overlap=files("results/data/overlap/{tested}.parquet", tables.build_table),
-        manifest=files("{manifest}", tables.build_table),
-        runs=files("{runs}", tables.build_table),
+        manifest=listed_by(tables.build_table, "manifest"),
+        # The predictions of each row, split and seed, which the rule test_model makes.
+        runs=listed_by(tables.build_table, "runs"),
     output:
         out=shown(
             "results/{target}_{table}.csv", "table", "Tables", table="{target}: {table}, as CSV"
@@ -86,8 +87,8 @@ rule collect_tables:
 rule build_summary:
     input:
         settings=settings_of(tables.build_summary),
-        tables=files("{tables}", tables.build_summary),
-        runs=files("{runs}", tables.build_summary),
+        tables=listed_by(tables.build_summary, "tables"),
+        runs=listed_by(tables.build_summary, "runs"),
     output:
         out=shown("results/{target}_summary.md", "summary", "Tables", table="{target}: summary"),
     log:
@@ -126,7 +127,7 @@ rule render_page:
 rule build_sweep:
     input:
         settings=settings_of(tables.build_sweep),
-        runs=files("{runs}", tables.build_sweep),
+        runs=listed_by(tables.build_sweep, "runs"),
     output:
         out="results/{sweep}_sweep.csv",
     log:

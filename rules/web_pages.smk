@@ -3,7 +3,7 @@ rule build_page:
     input:
         settings=settings_of(web_pages.build_page),
         # The comparison, predictions and manifests, or the tested events.
-        files=files("{files}", web_pages.build_page),
+        files=listed_by(web_pages.build_page, "files"),
     output:
         out=shown("results/{target}.html", "result", "Results", page="{target}"),
     log:
@@ -30,7 +30,7 @@ rule build_table5_page:
         runs="results/{target}_table5_runs.parquet",
         counts="results/{target}_table5_counts.csv",
         overlap="results/data/overlap/{target}.parquet",
-        manifests=files("{files}", web_pages.build_table5_page),
+        manifests=listed_by(web_pages.build_table5_page, "files"),
     output:
         out=shown("results/{target}_table5.html", "page", "Tables", table="{target}: table5"),
     log:
@@ -50,7 +50,7 @@ rule build_table5_page:
 rule choose_clips:
     input:
         settings=settings_of(web_pages.choose_clips),
-        manifests_and_embeddings=files("{files}", web_pages.choose_clips),
+        manifests_and_embeddings=listed_by(web_pages.choose_clips, "files"),
     output:
         # update() preserves labels that the user has entered.
         table=update("results/{target}_label_next.csv"),

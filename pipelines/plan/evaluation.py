@@ -34,7 +34,7 @@ def initial_model(plan: Plan, target: str, method: str, split: str, seed: int) -
     row = transfer_method(method)
     if row.teacher and row.stage:
         teacher = teacher_of(plan, target, split, seed, row.teacher)
-        train = getattr(training, row.stage)
+        train = training.self_train if row.stage == "self_train" else training.distill_motion
         folder = plan.stages[train(plan, preset, teacher, source)].folder
         return f"{folder}/{teacher}/{source}/model.pt"
     if row.stage == "train_supervised":

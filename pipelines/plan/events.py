@@ -330,7 +330,9 @@ def _remove_outdated_parts(source: StepSource) -> None:
 def _finished_by_earlier_release(plan: Plan, target: str) -> Stage | None:
     """Legacy: return a finished job as an earlier release planned it, unless it has changed."""
     stored = _stored_step_settings(target)
-    if stored is None or results_version(COMMAND) != f"{COMMAND} 1":
+    if stored is None:
+        return None
+    if results_version(COMMAND) != f"{COMMAND} 1":  # Then all earlier results are outdated.
         return None
     path = SETTINGS_FOLDER / "learn_events" / target / SETTINGS
     if path.exists() and "steps" in Stage.read(path).settings:
@@ -346,8 +348,11 @@ def _finished_by_earlier_release(plan: Plan, target: str) -> Stage | None:
         stage = Stage(settings, dataset=dataset, looks_encoder=_encoder_file(plan, target))
     stage.name_command("learn_events")
     stage.folder = path.parent.as_posix()
-    record_of_0_2 = RESULTS / "events" / target / ".provenance/model.safetensors.json"
-    return stage if (stage.is_stored() if path.exists() else record_of_0_2.exists()) else None
+    if path.exists():
+        return stage if stage.is_stored() else None
+    # Release 0.2 wrote no settings file, only this record of a finished job.
+    record = RESULTS / "events" / target / ".provenance/model.safetensors.json"
+    return stage if record.exists() else None
 
 
 def join_events(plan: Plan, target: str, dataset: str) -> Stage:

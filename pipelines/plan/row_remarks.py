@@ -9,6 +9,7 @@ from pipelines.plan.evaluation import run_file, teacher_of
 from pipelines.plan.flow import describe_stretching
 from pipelines.plan.kept_checkpoints import stage_of
 from pipelines.plan.plan import Plan
+from pipelines.plan.planned_row import PlannedRow
 from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.plan.storage import STORAGE_KEYS, codecs_behind
 from pipelines.plan.training import teacher_model
@@ -89,7 +90,7 @@ def continued_trainings(plan: Plan, runs: Sequence[RunConfig]) -> Iterator[str]:
             yield f"pretraining starts from {Path(file).name}"
 
 
-def add_codecs(plan: Plan, rows: Sequence[Section]) -> None:
+def add_codecs(plan: Plan, rows: Sequence[PlannedRow]) -> None:
     """Add to the rows' notes the codecs that are compact, or that differ within a table."""
     codecs_by_row = []
     for row in rows:

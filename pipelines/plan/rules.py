@@ -153,26 +153,37 @@ class Rules:
         A list gives one file per entry, an empty value none, and `{shard}` all shards of the
         dataset. Rules without a `{stage}` wildcard pass their stage `function`.
         """
-        fields = re.findall(r"{(\w+)}", pattern)
-        dataset = next((field for field in fields if field.endswith("dataset")), "")
+        placeholders = re.findall(r"{(\w+)}", pattern)
+        needed = [name for name in placeholders if name != "shard"]
 
         @stopping()
         def paths(wildcards: Wildcards) -> str | list[str]:
             values = dict(wildcards.items())
-            if {*fields} - {*values} - ({"shard"} if function is None else set()):
+            if any(name not in values for name in needed):
                 values = self.stage(function, wildcards).made_from | values
-            if not all(values.get(field) for field in fields if field != "shard"):
+            if not all(values.get(name) for name in needed):
                 return []
-            lists = [field for field in fields if isinstance(values.get(field), list)]
-            rows = [values | {lists[0]: item} for item in values[lists[0]]] if lists else [values]
-            if "shard" in fields and "shard" not in values:
-                shards = self._plan.datasets.shards_with_jobs
-                rows = [row | {"shard": shard} for row in rows for shard in shards(row[dataset])]
-            elif not lists:
+            list_name = next((name for name in needed if isinstance(values[name], list)), "")
+            wants_all_shards = "shard" in placeholders and "shard" not in values
+            if not list_name and not wants_all_shards:
                 return pattern.format_map(values)
-            return [pattern.format_map(row) for row in rows]
+            fillings = [values]
+            if list_name:
+                fillings = [values | {list_name: item} for item in values[list_name]]
+            if wants_all_shards:
+                dataset = next(name for name in needed if name.endswith("dataset"))
+                fillings = [
+                    filling | {"shard": shard}
+                    for filling in fillings
+                    for shard in self._plan.datasets.shards_with_jobs(filling[dataset])
+                ]
+            return [pattern.format_map(filling) for filling in fillings]
 
         return paths
+
+    def listed_by(self, function: PlanFunction, key: str) -> Callable[..., Any]:
+        """Return an input function with the path or paths that a stage has in `made_from[key]`."""
+        return self.files(f"{{{key}}}", function)
 
     def download_for(self, function: PlanFunction) -> Callable[[Wildcards], list[str]]:
         """Return an input function that makes a job wait for the published weights it loads."""

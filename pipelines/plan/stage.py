@@ -180,6 +180,21 @@ class Stages(dict[str, Stage]):
             "preset or target"
         )
 
+    def register(self, call: str, stage: Stage, folder: str) -> str:
+        """Add the stage of a call, such as "extract_flow demo", and return its content hash."""
+        self.add_code(stage)
+        # Legacy (0.9): results that were hashed with unread settings keep their folder.
+        if stage.unread and not Path(folder, stage.address()).is_dir():
+            stage.settings = merged(stage.settings, nested(stage.unread))
+        address = stage.address()
+        stage.folder = f"{folder}/{address}"
+        last_address = self.last.get(call)
+        if self.is_frozen and last_address and Path(folder, last_address).is_dir():
+            address, stage = last_address, self[last_address]
+        self[address] = stage
+        self.planned[call] = address
+        return address
+
     def add_code(self, stage: Stage) -> None:
         """Give a stage the code that its settings name, and the backbones of its input models."""
         settings, recipe = stage.settings, stage.settings.get("recipe", {})
@@ -259,22 +274,14 @@ def addressed(
     def decorate(describe: Callable[[PlanT, *Names], Stage]) -> Callable[[PlanT, *Names], str]:
         @wraps(describe)
         def address(plan: PlanT, *names: *Names) -> str:
-            stages, call = plan.stages, " ".join(map(str, [describe.__name__, *names]))
-            if call not in stages.planned:
+            call = " ".join(map(str, [describe.__name__, *names]))
+            if call not in plan.stages.planned:
                 stage = describe(plan, *names)
                 stage.name_command(describe.__name__)
-                stages.add_code(stage)
-                # Legacy (0.9): results that were hashed with unread settings keep their folder.
-                if stage.unread and not Path(folder, stage.address()).is_dir():
-                    stage.settings = merged(stage.settings, nested(stage.unread))
-                digest = stage.address()
-                stage.folder = f"{folder}/{digest}"
-                if stages.is_frozen and Path(folder, stages.last.get(call, "?")).is_dir():
-                    digest = stages.last[call]
-                    stage = stages[digest]
-                stages[digest], stages.planned[call] = stage, digest
-                stages.names[digest].add(call.split()[1])
-            return stages.planned[call]
+                content_hash = plan.stages.register(call, stage, folder)
+                preset_or_target = call.split()[1]
+                plan.stages.names[content_hash].add(preset_or_target)
+            return plan.stages.planned[call]
 
         return address
 

@@ -16,6 +16,7 @@ from pipelines.plan.finished_tables import with_finished
 from pipelines.plan.kept_checkpoints import OtherBackboneError
 from pipelines.plan.networks import backbone_from
 from pipelines.plan.plan import Plan
+from pipelines.plan.planned_row import NetworkFields, PlannedRow, RunFields
 from pipelines.plan.runs import runs, unavailable
 from pipelines.plan.scope import PAPER_SOURCE, has_papers_settings
 from pipelines.plan.stage import ADDRESS
@@ -95,8 +96,8 @@ def row_settings(plan: Plan, target: str, table: str, row: RowDefinition) -> Row
 
 def row_config(
     plan: Plan, target: str, table: str, row: RowDefinition, result: str, name: str = ""
-) -> Section:
-    """Return the fields of a `RowConfig`, for the row `name` of results/`result`.csv."""
+) -> PlannedRow:
+    """Plan the row `name` of results/`result`.csv."""
     about, place = definition(plan, table, target), f"{table}, row {row.name}"
     name = name or about.key(row)
     with blaming(place):
@@ -128,6 +129,10 @@ def row_config(
         "note": "; ".join(filter(None, _remarks(plan, resolved, planned))),
         **_run_fields(plan, resolved, planned),
         "max_labels_per_frame": resolved.preset["evaluation"]["detection"]["max_labels_per_frame"],
+        "title": "",
+        "caption": "",
+        "additional_labels": "",
+        "is_quoted": False,
     }
 
 
@@ -187,7 +192,9 @@ def _row_runs(plan: Plan, resolved: _ResolvedRow) -> Iterator[RunConfig]:
             yield replace(run, draw=draw)
 
 
-def _network_fields(plan: Plan, resolved: _ResolvedRow, planned: Sequence[RunConfig]) -> Section:
+def _network_fields(
+    plan: Plan, resolved: _ResolvedRow, planned: Sequence[RunConfig]
+) -> NetworkFields:
     method, preset = resolved.row.method, resolved.preset
     network = "motion" if method == "motion_teacher" else "appearance"
     initial_model = planned[0].initial if planned else ""
@@ -203,7 +210,7 @@ def _network_fields(plan: Plan, resolved: _ResolvedRow, planned: Sequence[RunCon
     }
 
 
-def _run_fields(plan: Plan, resolved: _ResolvedRow, planned: Sequence[RunConfig]) -> Section:
+def _run_fields(plan: Plan, resolved: _ResolvedRow, planned: Sequence[RunConfig]) -> RunFields:
     """Return the runs, and each one's further files; "" for a file that the row does not read."""
     test_runs, retrievals = planned, [""] * len(planned)
     if _role(resolved.row) != "test":

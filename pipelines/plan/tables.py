@@ -10,6 +10,7 @@ from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.plan.data import NO_SOURCE
 from pipelines.plan.finished_tables import keep_descriptions
 from pipelines.plan.plan import Plan
+from pipelines.plan.planned_row import PlannedRow
 from pipelines.plan.pretraining import needed_weights
 from pipelines.plan.row_remarks import add_codecs, ignored_changes
 from pipelines.plan.runs import check_target, check_videos, compared, declared, runs
@@ -25,7 +26,7 @@ from pipelines.plan.table_rows import (
 )
 from pipelines.settings.methods import TEACHERS, method_name, transfer_method
 from pipelines.settings.row_settings import RowSettings
-from pipelines.settings.sections import Section, canonical
+from pipelines.settings.sections import canonical
 from pipelines.tables.definition import (
     BY_METHOD,
     ClaimDefinition,
@@ -37,7 +38,7 @@ from pipelines.tables.definition import (
     reported_datasets,
     transcript,
 )
-from pipelines.tables.scope import NOT_SELECTED
+from pipelines.tables.scope import NOT_SELECTED, Scope
 
 # The papers' tables about these datasets suit any dataset of labelled clips.
 CLIP_DATASETS = ("ucf101", "hmdb51")
@@ -51,44 +52,75 @@ def compare_methods(plan: Plan, target: str) -> Stage:
 
 
 def build_table(plan: Plan, target: str, table: str) -> Stage:
-    name, target = f"{target}_{table}", definition(plan, table).targets.get(target, target)
+    """Plan results/TARGET_TABLE.csv. `row_config` plans the trainings and tests of each row."""
+    result = f"{target}_{table}"
+    about = definition(plan, table)
+    target = about.targets.get(target, target)
     requested = _requested_rows(plan, target, table) if target in plan.settings.targets else []
     uses_source = any(reads_source(plan, target, row) for row in requested)
     check_target(plan, target, uses_source, any(map(has_teacher, requested)))
-    about, preset = definition(plan, table), base_preset(plan, target, table).chain[0]
-    settings: Section = {"title": about.title, "target": target, "others": []}
+
     if about.layout in BY_METHOD:
         wanted = selected_methods(plan, target, about.layout)
-        rows = [*_method_rows(plan, target, table, name, wanted)]
+        rows = [*_method_rows(plan, target, table, result, wanted)]
+        quoted = []
     else:
-        rows = [*_defined_rows(plan, target, table, name), *_claim_rows(plan, target, table, name)]
+        rows = _defined_rows(plan, target, table, result)
+        rows += _claim_rows(plan, target, table, result)
         wanted = [row["name"] for row in rows]
-        settings["others"] = _quoted_rows(plan, target, table)
-    measured = [plan.rows[f"{name}/{row['name']}"] for row in rows if row["runs"]]
-    scope = table_scope(plan, target, preset, measured, about.splits == "first", uses_source)
-    planned = [run for row in rows for run in row["runs"]]
-    check_videos(plan, target, planned, "train", "test")
+        quoted = _quoted_rows(plan, target, table)
+    for row in rows:
+        if row["unavailable"] and row["name"] in wanted:
+            plan.missing_rows.setdefault(f"{result}: {row['unavailable']}", {})[row["name"]] = None
+    measured = [plan.rows[f"{result}/{row['name']}"] for row in rows if row["runs"]]
+    scope = _scope(plan, target, table, measured, wanted, uses_source)
+    check_videos(plan, target, [run for row in rows for run in row["runs"]], "train", "test")
     add_codecs(plan, rows)
-    # Models are no inputs: one that was deleted to save space would be trained again.
-    paths = [run.predictions for run in planned]
+
+    dataset = plan.dataset(target)
+    settings = {
+        "title": about.title,
+        "target": target,
+        "layout": about.layout,
+        "rows": [{**row, "runs": [*map(asdict, row["runs"])]} for row in rows],
+        "others": quoted,
+        "scope": msgspec.to_builtins(scope),
+        "is_smoke": plan.is_based_on(target, "smoke"),
+        "has_groups_by_class": plan.datasets.adapter(dataset).has_groups_by_class,
+    }
+    keep_descriptions(plan, result, settings)
+    is_source_read = uses_source or plan.datasets.in_target(target) == [dataset]
+    return Stage(
+        settings,
+        tested=target if is_source_read else f"{target}{NO_SOURCE}",
+        manifest=scope.manifest,
+        runs=declared(plan, target, _scored_files(rows)),
+    )
+
+
+def _scope(
+    plan: Plan,
+    target: str,
+    table: str,
+    measured: Sequence[RowSettings],
+    methods: Sequence[str],
+    uses_source: bool,
+) -> Scope:
+    """Describe how a table differs from the paper's."""
+    about, preset = definition(plan, table), base_preset(plan, target, table).chain[0]
+    scope = table_scope(plan, target, preset, measured, about.splits == "first", uses_source)
+    if about.layout in BY_METHOD and _has_unequal_labels(plan, preset, methods):
+        remark = "teachers and fine-tuning have different labels: set `labels` for both"
+        return replace(scope, differences=(*scope.differences, remark))
+    return scope
+
+
+def _scored_files(rows: Sequence[PlannedRow]) -> list[str]:
+    """Return no models: one that was deleted to save space would be trained again."""
+    paths = [run.predictions for row in rows for run in row["runs"]]
     for row in rows:
         paths += [*row["histories"], *row["retrievals"]]
-        row["runs"] = [*map(asdict, row["runs"])]
-        if row["unavailable"] and row["name"] in wanted:
-            plan.missing_rows.setdefault(f"{name}: {row['unavailable']}", {})[row["name"]] = None
-    if about.layout in BY_METHOD and _has_unequal_labels(plan, preset, wanted):
-        remark = "teachers and fine-tuning have different labels: set `labels` for both"
-        scope = replace(scope, differences=(*scope.differences, remark))
-    settings |= {"layout": about.layout, "rows": rows, "scope": msgspec.to_builtins(scope)}
-    keep_descriptions(plan, name, settings)
-    settings["is_smoke"] = plan.is_based_on(target, "smoke")
-    adapter = plan.datasets.adapter(plan.dataset(target))
-    settings["has_groups_by_class"] = adapter.has_groups_by_class
-    is_source_read = uses_source or plan.datasets.in_target(target) == [plan.dataset(target)]
-    tested = target if is_source_read else f"{target}{NO_SOURCE}"
-    return Stage(
-        settings, tested=tested, manifest=scope.manifest, runs=declared(plan, target, paths)
-    )
+    return paths
 
 
 def _requested_rows(plan: Plan, target: str, table: str) -> list[RowDefinition]:
@@ -117,7 +149,7 @@ def _quoted_rows(plan: Plan, target: str, table: str) -> list[Printed]:
     return about.others(plan.dataset(target), implemented)
 
 
-def _defined_rows(plan: Plan, target: str, table: str, result: str) -> list[Section]:
+def _defined_rows(plan: Plan, target: str, table: str, result: str) -> list[PlannedRow]:
     """Return a table's rows. Of those with the same runs, only the least changed has a score."""
     defined, preset = definition(plan, table, target).rows, plan.preset(target)
     rows = {row.name: row_config(plan, target, table, row, result) for row in defined}
@@ -137,7 +169,7 @@ def _defined_rows(plan: Plan, target: str, table: str, result: str) -> list[Sect
     return [*rows.values()]
 
 
-def _scored(row: Section) -> tuple[object, ...]:
+def _scored(row: PlannedRow) -> tuple[object, ...]:
     """Return what a row's scores are computed from."""
     predictions = [run.predictions for run in row["runs"]]
     return *predictions, *row["retrievals"], row["max_labels_per_frame"]
@@ -161,7 +193,7 @@ def selected_methods(plan: Plan, target: str, layout: str) -> Sequence[str]:
 
 def _method_rows(
     plan: Plan, target: str, table: str, result: str, methods: Sequence[str]
-) -> Iterator[Section]:
+) -> Iterator[PlannedRow]:
     """Yield the defined rows, then those of the other `methods`; only `methods` are measured."""
     about, preset = definition(plan, table, target), plan.settings.presets[plan.preset(target)]
     defined, downloads = about.rows_by_key(), needed_weights(preset)
@@ -170,23 +202,26 @@ def _method_rows(
         title = recipe_title(plan, target, method) or method_name(method)
         row = defined.get(method) or RowDefinition(title, method)
         is_published = bool(about.published(row, plan.dataset(target)))
-        cells = {"title": row.name, "caption": row.caption}
-        cells["additional_labels"] = row.additional_labels
         if row.printed and not is_published:
             row = replace(row, note="")
-        if method in preset["weights"]:
-            cells["source"] = f"published weights ({preset['weights'][method]['layout']})"
-        if method not in methods and method in downloads:
+        needs_download = method not in methods and method in downloads
+        if needs_download:
             key = f"targets.{target}.{'methods' if about.layout == 'table5' else 'leaderboard'}"
             added = [name for name in defined if downloads.get(name) == downloads[method]]
             option = f'--config "set={key}=[{",".join(dict.fromkeys([*methods, *added]))}]"'
-            reason = f"needs to download {downloads[method]}, so add {option}"
-            row = replace(row, unavailable=reason)
-            if is_published:
-                cells |= _quoted_cells(about, row)
+            row = replace(
+                row, unavailable=f"needs to download {downloads[method]}, so add {option}"
+            )
         elif method not in methods:
             row = replace(row, unavailable=NOT_SELECTED)
-        yield row_config(plan, target, table, row, result) | cells
+        planned = row_config(plan, target, table, row, result)
+        planned["title"], planned["caption"] = row.name, row.caption
+        planned["additional_labels"] = row.additional_labels
+        if method in preset["weights"]:
+            planned["source"] = f"published weights ({preset['weights'][method]['layout']})"
+        if needs_download and is_published:
+            planned = _as_quoted(planned, about, row)
+        yield planned
 
 
 def recipe_title(plan: Plan, target: str, method: str) -> str:
@@ -194,10 +229,11 @@ def recipe_title(plan: Plan, target: str, method: str) -> str:
     return plan.setting(plan.preset(target), "pretraining").get(method, {}).get("title", "")
 
 
-def _quoted_cells(table: TableDefinition, row: RowDefinition) -> Section:
+def _as_quoted(planned: PlannedRow, table: TableDefinition, row: RowDefinition) -> PlannedRow:
     """Describe the network behind a published value of Table 5, printed as name|backbone."""
     printed_row = table.paper, table.printed, row.printed
     return {
+        **planned,
         "is_quoted": True,
         "source": "",
         "backbone": row.printed.split("|")[1],
@@ -213,7 +249,7 @@ def _has_unequal_labels(plan: Plan, preset: str, methods: Sequence[str]) -> bool
     return uses_teacher and len(budgets) > 1 and any(labels.is_limited for labels in budgets)
 
 
-def _claim_rows(plan: Plan, target: str, table: str, result: str) -> Iterator[Section]:
+def _claim_rows(plan: Plan, target: str, table: str, result: str) -> Iterator[PlannedRow]:
     """Yield each claim's baseline, and its row with the gain over that baseline."""
     for number, claim in enumerate(definition(plan, table).claims, start=1):
         path = plan.all_tables[table]
@@ -243,7 +279,8 @@ def _claim_rows(plan: Plan, target: str, table: str, result: str) -> Iterator[Se
             if remark and remark not in remarks
         ]
         yield baseline
-        yield row | {
+        yield {
+            **row,
             "title": claim.text,
             "measures": (measure, "gain"),
             "gain_over": baseline["name"],
@@ -273,7 +310,7 @@ def published_gain(
     defined: Mapping[str, RowDefinition],
     claim: ClaimDefinition,
     measure: str,
-) -> Section:
+) -> dict[str, float]:
     """Return the paper's effect on UCF101 under the key `gain`, if it compares the claim's rows."""
     rows = [defined[name] for name in (claim.row, claim.gain_over)]
     if claim.published:

@@ -346,22 +346,10 @@ class Cluster:
         cpu, gpu = (str(self._compute[key]) for key in ("slurm_partition", "slurm_gpu_partition"))
         if settings.partition_config or (os.getenv(PARTITION_FILE_VARIABLE) and not (cpu or gpu)):
             return
-        reserved = read_reserved()
-        self._with_known_reservations = {name for name, _ in reserved}
-        self._partitions = partitions = read_partitions("--all", reserved=reserved)
-        for key, names in (("slurm_partition", cpu), ("slurm_gpu_partition", gpu)):
-            for name in names.split(",") if names and partitions else ():
-                check_one_of(f"compute.{key}", name, partitions)
-        default = next((name for name, one in partitions.items() if one.is_default), "")
+        self._read_partitions(cpu, gpu)
+        default = next((name for name, one in self._partitions.items() if one.is_default), "")
         self._cpu = cpu = cpu or os.getenv("SBATCH_PARTITION") or default
-        # Without --all, `sinfo` omits hidden partitions and those of other groups.
-        self._usable = {name: one for name, one in read_partitions().items() if one.is_up}
-        self._gpu_choices = [name for name, one in self._usable.items() if one.has_gpus]
-        if not gpu and any(partition.has_gpus for partition in self._listed(cpu)):
-            gpu = cpu
-        elif not gpu and cpu and len(self._gpu_choices) == 1:
-            gpu = self._gpu_choices[0]
-        self._gpu = gpu
+        self._gpu = gpu = gpu or self._default_gpu_partition(cpu)
         if gpu and not cpu:
             raise ConfigError(
                 "compute.slurm_partition: found no default partition; set this key to the "
@@ -371,6 +359,24 @@ class Cluster:
             limits: Section = {cpu: {}, gpu or cpu: {"max_gpu": ANY_NUMBER_OF_GPUS}}
             path = scratch_file(json.dumps({"partitions": limits}))
             os.environ[PARTITION_FILE_VARIABLE] = str(Path(path).absolute())
+
+    def _read_partitions(self, cpu: str, gpu: str) -> None:
+        """Ask Slurm for its partitions, and check the names that the user has set."""
+        reserved = read_reserved()
+        self._with_known_reservations = {name for name, _ in reserved}
+        self._partitions = read_partitions("--all", reserved=reserved)
+        for key, names in (("slurm_partition", cpu), ("slurm_gpu_partition", gpu)):
+            if names and self._partitions:
+                for name in names.split(","):
+                    check_one_of(f"compute.{key}", name, self._partitions)
+        # Without --all, `sinfo` omits hidden partitions and those of other groups.
+        self._usable = {name: one for name, one in read_partitions().items() if one.is_up}
+        self._gpu_choices = [name for name, one in self._usable.items() if one.has_gpus]
+
+    def _default_gpu_partition(self, cpu: str) -> str:
+        if any(partition.has_gpus for partition in self._listed(cpu)):
+            return cpu
+        return self._gpu_choices[0] if cpu and len(self._gpu_choices) == 1 else ""
 
     def check_gpus(self, jobs: Iterable[Snakemake]) -> None:
         """Raise a ConfigError if a job needs a GPU and would go to a partition that has none."""

@@ -152,9 +152,8 @@ class SchedulerConfig(Config):
     queue: str | int = ""  # Queue of the jobs without a GPU. HTCondor has none.
     gpu_queue: str | int = ""  # Queue of the jobs with a GPU; "" means `queue`.
     project: str | int = ""  # Project or account to charge; in HTCondor, the accounting group.
-    max_minutes: Count | None = (
-        None  # The queues' time limit, to which longer requests are lowered.
-    )
+    # The queues' time limit, to which longer requests are lowered.
+    max_minutes: Count | None = None
     options: str = ""  # Further options of the submit command, quoted as in a shell.
     gpu_options: str = ""  # The same, added for the jobs with a GPU.
     parallel_environment: str = "smp"  # Grid Engine's name for several cores of one node.

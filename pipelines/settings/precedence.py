@@ -60,15 +60,25 @@ def resolve_row(
     row = preset.with_layer(protocol)
     edits = edits_in(row.origins) if row.edits else {}
     edits = merged(edits, edits_in(spread(row.values, tuning)))
-    # The user's `clips.stride` also outranks a recipe's `evaluation.clips.stride`.
-    for path, _ in leaves(section_at(merged(edits, edits_in(tree_of(defining))), "clips")):
-        if not is_known(row.origins, f"evaluation.clips.{path}"):
-            recipe = without(recipe, f"evaluation.clips.{path}")
-    row = row.with_layer(tuning).with_layer(recipe).restoring(edits)
+    all_edits = merged(edits, edits_in(tree_of(defining)))
+    recipe = _without_edited_clips(recipe, all_edits, row.origins)
+
+    row = row.with_layer(tuning)
+    row = row.with_layer(recipe)
+    row = row.restoring(edits)
     # A user's table may inherit built-in rows. Its changes and theirs apply in the order written.
     for _, layer in groupby(defining, key=lambda change: change.is_edit):
         row = row.with_layer(tree_of(layer))
     return row
+
+
+def _without_edited_clips(recipe: Section, edits: Section, origins: Section) -> Section:
+    """Let the user's `clips.stride`, say, outrank a recipe's `evaluation.clips.stride`."""
+    for key, _ in leaves(section_at(edits, "clips")):
+        path = f"evaluation.clips.{key}"
+        if not is_known(origins, path):
+            recipe = without(recipe, path)
+    return recipe
 
 
 def tree_of(changes: Iterable[Change]) -> Section:

@@ -1,9 +1,9 @@
 """Command: self-train the appearance network on pseudo-labels (MotionFit section 3.2).
 
 The RGB network predicts the cluster of the unit (clip, segment or video) that contains each clip.
-The loss is cross-entropy, plus the clip-order loss if `class_weight` < 1. With `neighbour_labels`
-it also predicts the clusters of the previous and the next clip. The source's class labels are not
-used.
+The loss is cross-entropy, `multi_clip_loss` in tasks.py, plus the clip-order loss if `class_weight`
+< 1. With `neighbour_labels` it also predicts the clusters of the previous and the next clip. The
+source's class labels are not used.
 """
 
 from collections.abc import Callable, Mapping

@@ -71,19 +71,16 @@ def clips_in_folders(
 
     Of files that differ only in their extension, one that is `in_table` is preferred.
     """
-    files = [*files]
-    owners = {video_id_of(path): path for path in files if path in in_table}
-    twins = {path for path in files if path not in in_table and video_id_of(path) in owners}
-    copies = backups(root, files, min_folders=1)
-    paths, same_id = one_per_id(path for path in files if path not in copies and path not in twins)
-    folders = {path: path.split("/")[:-1] for path in paths.values()}
-    tops = {names[0] for names in folders.values() if names}
-    parts = _partitions(tops)
-    roles = {path: parts.get(path.partition("/")[0], "") for path in folders}
-    within = {path: names[1:] if roles[path] else names for path, names in folders.items()}
-    level, remarks = _class_level([*within.values()], options, previous_level)
+    paths, backup_folders, left_out = _distinct_files(root, [*files], in_table)
+    folders = {path: path.split("/")[:-1] for path in paths}
+    top_folders = {names[0] for names in folders.values() if names}
+    roles_by_folder = _partitions(top_folders)  # train/, test/ and the like
+    roles = {path: roles_by_folder.get(path.partition("/")[0], "") for path in folders}
+    below_role = {path: names[1:] if roles[path] else names for path, names in folders.items()}
+    level, remarks = _class_level([*below_role.values()], options, previous_level)
+
     rows: Rows = {}
-    for path, names in within.items():
+    for path, names in below_role.items():
         label, group = _class_and_group(names, level)
         rows[path] = {"video": path_cell(path), "label": label, "group": group}
         rows[path][ROLE] = roles[path] if label else ""
@@ -95,22 +92,34 @@ def clips_in_folders(
     if recordings or len({row["group"] for row in rows.values() if row["label"]}) == 1:
         for path, row in rows.items():
             row["group"] = recordings.get(path, "")
-    remarks += [*joined_names(spellings), *(twin.detail for twin in same_id[:1])]
-    if twin := min(twins, default=""):
-        owner = owners[video_id_of(twin)]
-        remarks.append(f"{twin} differs from {owner} in its extension only and is left out")
-    if copies:
-        where = listed(sorted({*copies.values()}), 3)
-        remarks.append(f"Skipped {len(copies)} duplicates of other clips, in {where}")
+    remarks += [*joined_names(spellings), *left_out]
+
     all_rows = {**rows}
     remarks += _resolve_duplicates(root, rows)
     conflicts = {path: row for path, row in all_rows.items() if path not in rows}
     with os.scandir(root) as entries:
         visible = {entry.name for entry in entries if is_shown(entry) and entry.is_dir()}
-    empty = visible - tops - {folder.partition("/")[0] for folder in copies.values()}
-    if empty:
+    if empty := visible - top_folders - {folder.partition("/")[0] for folder in backup_folders}:
         remarks.append(f"No clips in folder {listed(sorted(empty))}")
     return FolderClips(rows, remarks, level, conflicts)
+
+
+def _distinct_files(
+    root: Path, files: Sequence[str], in_table: Collection[str]
+) -> tuple[list[str], set[str], list[str]]:
+    """Return one file for each clip, the backup folders, and remarks on the files left out."""
+    listed_files = {video_id_of(path): path for path in files if path in in_table}
+    twins = {path for path in files if path not in in_table and video_id_of(path) in listed_files}
+    copies = backups(root, files, min_folders=1)
+    paths, same_id = one_per_id(path for path in files if path not in copies and path not in twins)
+    remarks = [problem.detail for problem in same_id[:1]]
+    if twin := min(twins, default=""):
+        original = listed_files[video_id_of(twin)]
+        remarks.append(f"{twin} differs from {original} in its extension only and is left out")
+    if copies:
+        where = listed(sorted({*copies.values()}), 3)
+        remarks.append(f"Skipped {len(copies)} duplicates of other clips, in {where}")
+    return [*paths.values()], {*copies.values()}, remarks
 
 
 def _resolve_duplicates(root: Path, rows: Rows) -> list[str]:

@@ -165,23 +165,16 @@ class FollowedTable:
             known_clips.write_index(root, path, index)
 
     def _follow(self, pools: Sequence[Path]) -> None:
-        self._rows = self.table.by_clip() if self.table else {}
-        self._respell_known()
-        paths = dict.fromkeys([*self._known, *self._rows, *self.record.rows])
-        self._implied = self._read_folders(paths) if paths else {}
-        self._contents = known_clips.read_contents(self._root, paths | self._implied, self._index)
-        # Legacy (0.11): a clip without a digest can still be followed to another extension.
-        missing = [path for path in self.record.rows if path not in self._contents]
-        known = {
-            path: KnownClip() for path in missing if not self.record.rows[path][GONE]
-        } | self._known
-        self._search_elsewhere(known, pools)
+        """Match the clips of the last run to today's files, move their rows, and update them."""
+        known = self._read_clips(pools)
         matches = known_clips.match_clips(known, self._contents, self._index.unlisted)
         new_paths = self._new_paths(known, matches)
+
         rows_before, record_before = self._rows, self.record.rows
         self._move_rows(known, {old: new for old, new in new_paths.items() if old != new})
         self._known = {new_paths[path]: clip for path, clip in known.items()}
         self._update_rows({new: old for old, new in matches.items()})
+
         self._describe_absent(known, new_paths)
         if renamed := [f"{old} -> {new}" for old, new in matches.items() if old != new]:
             self.messages.insert(0, f"Renamed clips keep their rows: {listed(renamed, 3)}")
@@ -189,6 +182,24 @@ class FollowedTable:
             self._update_table()
         self.has_changes |= self.table != self._stored_table or self.record.rows != record_before
         self._remember()
+
+    def _read_clips(self, pools: Sequence[Path]) -> KnownClips:
+        """Return the clips of the last run, and set three mappings by today's paths.
+
+        `_rows` has the table's rows, `_implied` the label, group and role that a clip's folder
+        implies, and `_contents` the digests of the files that exist.
+        """
+        self._rows = self.table.by_clip() if self.table else {}
+        self._respell_known()
+        paths = dict.fromkeys([*self._known, *self._rows, *self.record.rows])
+        self._implied = self._read_folders(paths) if paths else {}
+        self._contents = known_clips.read_contents(self._root, paths | self._implied, self._index)
+        # Legacy (0.11): a clip without a digest can still be followed to another extension.
+        missing = [path for path in self.record.rows if path not in self._contents]
+        known = {path: KnownClip() for path in missing if not self.record.rows[path][GONE]}
+        known |= self._known
+        self._search_elsewhere(known, pools)
+        return known
 
     def _respell_known(self) -> None:
         """Spell paths as the table's reader does, which ignores case and Unicode normalisation."""

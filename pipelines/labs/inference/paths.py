@@ -45,7 +45,8 @@ def network_without_test(path: Path) -> Path | None:
 
 def is_published_encoder(name: str) -> bool:
     """Return whether this is an encoder's folder or hub name, unlike a typo in results/my_model."""
-    from pipelines.models.encoder_files import LICENCES, NAME_PATTERN
+    from pipelines.models.encoder_files import LICENCES
+    from pipelines.models.hub import NAME_PATTERN
 
     name = slashed(name)
     if (config := Path(name, MODEL_CONFIG)).is_file():

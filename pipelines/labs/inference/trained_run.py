@@ -117,72 +117,116 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
             "torchvision -o backbone.pth"
         )
     test_stamp = read_stamp(tested)
-    inputs = [project / name for name in json.loads(test_stamp["inputs"])]
-    networks = [file for file in inputs if file.suffix == ".pt"]
-    arrays = tested.with_suffix(".safetensors")
-    power, least_familiarity = 1.0, None
-    classes, is_tested = read_class_names(tested), True
-    if networks:
-        from pipelines.models.weights import load_stored_model
-
-        network, is_tested = _find_network(path, networks[0], test_stamp)
-        model = load_stored_model(retrained or network, "finetune")
-        test_settings = json.loads(test_stamp["config"])
-        if not is_tested:  # Only the test views are taken from the earlier network's test.
-            if not (classes := model.meta.classes):
-                raise ConfigError(f"{path}: expected a fine-tuned network, found no classes in it")
-            inputs = [project / name for name in json.loads(model.stamp["inputs"])]
-            test_settings["clips"] = json.loads(model.stamp["config"])["clips"]
-        config = _network(model, test_settings, inputs)
-        members = [TrainedMember(config, {key: item.numpy() for key, item in model.state.items()})]
-        published = tuple(_published(model, project))
-    elif arrays.is_file():
-        weights = safetensors.numpy.load((retrained or arrays).read_bytes())
-        power = weights["power"].item() if "power" in weights else power
-        if "least_familiarity" in weights:
-            least_familiarity = weights["least_familiarity"].item()
-        looks = next((file for file in inputs if file.name == ENCODER_FILE), None)
-        # A student's teacher is in the default method's folder, whichever method was selected.
-        method = json.loads(test_stamp["config"]).get("method", folder.parts[-3])
-        members, published = _of_features(method, weights, test_stamp["config"], project, looks)
+    if any(file.suffix == ".pt" for file in _inputs(project, test_stamp)):
+        fit = _read_network(path, project, tested, retrained)
+    elif tested.with_suffix(".safetensors").is_file():
+        fit = _read_feature_classifier(project, tested, retrained, folder.parts[-3])
     else:
         raise ConfigError(
             f"{path}: this method stores no model that can be applied to other videos"
         )
     split = folder.parent.name
     manifest = next(
-        file for file in inputs if file.parent.name == "splits" or file.stem == "manifest"
+        file for file in fit.inputs if file.parent.name == "splits" or file.stem == "manifest"
     )
     videos = read_manifest(manifest)
-    trained = model.stamp if networks else test_stamp
-    config = json.loads(trained["config"])
-    train_ids = read_labelled_videos(
-        manifest,
-        split,
-        {video.video_id for video in videos},
-        config["validation"]["fraction"] if networks else 0.0,
-        int(trained["seed"]),
-        msgspec.convert(config["labels"], LabelsConfig),
-        config.get("validation", {}).get("by_group", True),
-    ).train
-    fitted_ids = set(train_ids)
-    fitted_on = [video for video in videos if video.video_id in fitted_ids]
     if retrained:
         fitted_on = videos_in_role(videos, split, ["train", "test"])
+    else:
+        fitted_on = _fitted_videos(fit, manifest, videos, split)
     return TrainedRun(
         folder=folder,
-        classes=classes,
-        members=tuple(members),
-        power=power,
-        least_familiarity=least_familiarity,
-        starting_weights=published,
+        classes=fit.classes,
+        members=tuple(fit.members),
+        power=fit.power,
+        least_familiarity=fit.least_familiarity,
+        starting_weights=fit.starting_weights,
         train=videos_in_role(videos, split, ["train"]),
         fitted_on=fitted_on,
         test=videos_in_role(videos, split, ["test"]),
         predictions=read_predictions(tested),
-        training_date=date_of(retrained or (network if networks else arrays)),
-        is_tested=is_tested,
+        training_date=date_of(fit.weights_file),
+        is_tested=fit.is_tested,
     )
+
+
+class _Fit(NamedTuple):
+    """A run's network or feature classifier, and how it was trained."""
+
+    classes: tuple[str, ...]
+    members: Sequence[TrainedMember]
+    starting_weights: tuple[StartingWeights, ...]
+    weights_file: Path
+    inputs: Sequence[Path]
+    stamp: Mapping[str, str]  # of the job that trained it
+    validation_fraction: float = 0.0
+    is_tested: bool = True
+    power: float = 1.0
+    least_familiarity: float | None = None
+
+
+def _inputs(project: Path, stamp: Mapping[str, str]) -> list[Path]:
+    return [project / name for name in json.loads(stamp["inputs"])]
+
+
+def _read_network(path: Path, project: Path, tested: Path, retrained: Path | None) -> _Fit:
+    from pipelines.models.weights import load_stored_model
+
+    test_stamp, classes = read_stamp(tested), read_class_names(tested)
+    inputs, test_settings = _inputs(project, test_stamp), json.loads(test_stamp["config"])
+    tested_network = next(file for file in inputs if file.suffix == ".pt")
+    network, is_tested = _find_network(path, tested_network, test_stamp)
+    model = load_stored_model(retrained or network, "finetune")
+    settings = json.loads(model.stamp["config"])
+    if not is_tested:  # Only the test views are taken from the earlier network's test.
+        if not (classes := model.meta.classes):
+            raise ConfigError(f"{path}: expected a fine-tuned network, found no classes in it")
+        inputs = _inputs(project, model.stamp)
+        test_settings["clips"] = settings["clips"]
+    arrays = {key: tensor.numpy() for key, tensor in model.state.items()}
+    return _Fit(
+        classes,
+        [TrainedMember(_network(model, test_settings, inputs), arrays)],
+        tuple(_published(model, project)),
+        retrained or network,
+        inputs,
+        model.stamp,
+        settings["validation"]["fraction"],
+        is_tested,
+    )
+
+
+def _read_feature_classifier(
+    project: Path, tested: Path, retrained: Path | None, folder_method: str
+) -> _Fit:
+    stamp, file = read_stamp(tested), retrained or tested.with_suffix(".safetensors")
+    weights, inputs = safetensors.numpy.load(file.read_bytes()), _inputs(project, stamp)
+    calibration = {
+        name: weights[name].item() for name in ("power", "least_familiarity") if name in weights
+    }
+    looks = next((path for path in inputs if path.name == ENCODER_FILE), None)
+    # A student's teacher is in the default method's folder, whichever method was selected.
+    method = json.loads(stamp["config"]).get("method", folder_method)
+    members, published = _of_features(method, weights, stamp["config"], project, looks)
+    return _Fit(read_class_names(tested), members, published, file, inputs, stamp, **calibration)
+
+
+def _fitted_videos(
+    fit: _Fit, manifest: Path, videos: Sequence[ProbedVideo], split: str
+) -> list[ProbedVideo]:
+    """Return the training videos within the budget of labels, without the validation set."""
+    settings = json.loads(fit.stamp["config"])
+    labelled = read_labelled_videos(
+        manifest,
+        split,
+        {video.video_id for video in videos},
+        fit.validation_fraction,
+        int(fit.stamp["seed"]),
+        msgspec.convert(settings["labels"], LabelsConfig),
+        settings.get("validation", {}).get("by_group", True),
+    )
+    fitted_ids = set(labelled.train)
+    return [video for video in videos if video.video_id in fitted_ids]
 
 
 def date_of(weights: Path) -> str:

@@ -107,15 +107,21 @@ def _follow_moved(review: SearchTable, new_names: Mapping[str, str]) -> None:
 
 
 def _adopt_renamed_classes(review: SearchTable, new_search: SearchTable) -> None:
-    """Give a review the names that its model's classes have in that model's search."""
+    """Give a review the names that its model's classes have in that model's search.
+
+    For example, the user has renamed `groom` to `grooming` in events.csv, but not in its review.
+    """
     search = new_search if new_search.identity == review.identity else review.read_search()
-    if not search or search.identity != review.identity or search.classes <= review.classes:
+    if not search or search.identity != review.identity:
+        return
+    new_names, former_names = search.classes - review.classes, review.classes - search.classes
+    if not new_names:
         return
     for name, recording in review.recordings.items():
         corrections = review.read_corrections(name)
         used = corrections.review.classes.union(event.label for event in corrections.confirmed)
         # A merge would give these events twice, or zeros for the former name.
-        if former := used & (review.classes - search.classes):
+        if former := used & former_names:
             raise ConfigError(
                 f"{review.path}: expected the classes of {search.path}, found "
                 f"{listed(sorted(former))}, which has another name there. Use one name in all "

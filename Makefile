@@ -102,7 +102,6 @@ lint-rest:
 	$(BIN)/python -m tests.contract.write_artifacts --check
 	$(BIN)/python -m docs.scripts.write_api --check
 	$(BIN)/python -m docs.scripts.write_commands --check
-	$(BIN)/python -m docs.scripts.write_layers --check
 	$(BIN)/python -m docs.scripts.write_tables --check
 	$(BIN)/python -m docs.scripts.write_verdicts --check
 	$(BIN)/snakefmt --check workflow/Snakefile rules

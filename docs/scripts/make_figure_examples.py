@@ -3,7 +3,7 @@
     python -m docs.scripts.make_figure_examples FOLDER
 
 FOLDER receives a copy of docs/examples/figures/ and its results. If it exists, they are reused. The
-commands are those on the page; copy what they print there.
+commands are those on the page.
 """
 
 import argparse

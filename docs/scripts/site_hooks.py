@@ -20,6 +20,7 @@ ROOT_PAGES = {
     ROOT / "README.md": "index.md",
     ROOT / "CHANGELOG.md": "CHANGELOG.md",
     ROOT / "CONTRIBUTING.md": "CONTRIBUTING.md",
+    ROOT / "pipelines/README.md": "packages.md",
 }
 # The path of a Markdown link or image, without its anchor. URLs do not match.
 LINK = re.compile(r"(?<=\]\()[^():#\s]+(?=[#)])")

@@ -113,3 +113,10 @@ def test_no_path_of_one_machine():
     text = {path: path.read_text() for path in files if path.suffix not in (".png", ".xz")}
     offenders = [str(p.relative_to(ROOT)) for p, content in text.items() if mark.search(content)]
     assert offenders == []
+
+
+def test_the_map_has_every_package():
+    mapped = re.findall(r"^\| `(\w+)/`", (PACKAGE / "README.md").read_text("utf-8"), re.MULTILINE)
+    files = [*PACKAGE.glob("*/__init__.py"), *PACKAGE.glob("labs/*/__init__.py")]
+
+    assert {*mapped, "labs"} == {file.parent.name for file in files}

@@ -100,7 +100,7 @@ ARTIFACTS = {
     "sweep": ("build_sweep.out", "tables.build_sweep:TrialRow"),
     "plan": ("build_plan.out", "costs.estimates:PlanRow"),
     # These have no section.
-    "annotations, as in training.md#label-clips": ("generate_demo.annotations", ""),
+    "annotations, as in training.md": ("generate_demo.annotations", ""),
     "digests of its runs' files": ("learn_classifiers.out", ""),
     "detections, for join_events": ("search_recording.out", ""),
     "events and time budget, as from motion find": ("join_events.*", ""),

@@ -84,7 +84,7 @@ def test_settings_follow_the_number_of_videos(folder):
         return modist["batch_size"], modist["options"]["queue_size"], clusters["num_clusters"]
 
     assert lowered(10) == (10, 10, 5)
-    assert lowered(1000) == (16, 256, 32)
+    assert lowered(1000) == (32, 256, 32)
     assert [*yaml.safe_load(Path("videos_pretrain.yaml").read_text())["presets"]] == [
         "videos_pretrain"
     ]

@@ -11,12 +11,14 @@ from pipelines.cli.train import check_folders, read_dataset_options
 from pipelines.io.errors import ConfigError
 from pipelines.io.threads import num_processors
 from pipelines.runner import launch
+from pipelines.settings.clips import FramesConfig
 from pipelines.settings.methods import PAPER_METHODS
 from pipelines.settings.sections import Section
 
 if TYPE_CHECKING:
     from pipelines.cli.extract_inputs import Videos
     from pipelines.cli.pretrain_settings import SettingsFile
+    from pipelines.data.manifest import ProbedVideo
 
 log = logging.getLogger(__name__)
 
@@ -62,7 +64,9 @@ def _pretrain(args: argparse.Namespace) -> None:
     source = Path("results/data/sources", "+".join(_source_names(target)) + ".parquet")
     file.save()
     _make([source], file, args)
-    num_videos = _count_usable(source, file, videos)
+    _name_unreadable(file, videos)
+    num_videos = _count_usable(source, file, preset, args.method)
+    log.info("Pretraining on %d videos", num_videos)
     file, changes = for_few_videos(file, args.method, num_videos)
     if changes:
         log.warning(f"{num_videos} videos are few, so this lowers {changes}. {CUT_ADVICE}")
@@ -121,21 +125,43 @@ def _make(files: Sequence[Path], file: "SettingsFile", args: argparse.Namespace)
     launch.run_or_exit([*options, "--cores", str(num_processors())] if args.cores else options)
 
 
-def _count_usable(source: Path, file: "SettingsFile", videos: "Videos") -> int:
-    """Return the number of pretraining videos, and name the files that can't be read."""
-    from pipelines.data.select_source import read_source
+def _name_unreadable(file: "SettingsFile", videos: "Videos") -> None:
     from pipelines.video.probed_files import read_problems
 
-    video_ids = read_source(source)
+    usable = {video.video_id for video in _probed_videos(file)}
     tables = sorted(Path("results/data", file.name, "problems").glob("shard-*.parquet"))
     problems = {row.video_id: row for path in tables for row in read_problems("probe_videos", path)}
     for video_id, problem in problems.items():
-        if video_id not in video_ids and (name := videos.files.get(video_id.partition("/")[2])):
-            log.warning(
-                "Left out: %s%s", "" if name in problem.detail else f"{name}: ", problem.detail
-            )
-    log.info("Pretraining on %d videos", len(video_ids))
-    return len(video_ids)
+        if video_id not in usable and (name := videos.files.get(video_id.partition("/")[2])):
+            prefix = "" if name in problem.detail else f"{name}: "
+            log.warning(f"Left out: {prefix}{problem.detail}")
+
+
+def _probed_videos(file: "SettingsFile") -> "list[ProbedVideo]":
+    from pipelines.data.manifest import read_manifest
+    from pipelines.data.own.folder_adapter import SPLIT
+
+    return read_manifest(Path("results/data", file.name, f"splits/{SPLIT}.parquet"))
+
+
+def _count_usable(source: Path, file: "SettingsFile", preset: Section, method: str) -> int:
+    """Return the number of pretraining videos, and name those that are too short."""
+    from pipelines.costs.work import stored_frames
+    from pipelines.data.select_source import read_source
+    from pipelines.trajectories import tracks
+
+    video_ids = read_source(source)
+    frames = FramesConfig(target_fps=preset["frames"]["target_fps"])
+    min_frames = tracks.LENGTH + 1 if method == "video_la_idt" else 0
+    too_short = [
+        video.path
+        for video in _probed_videos(file)
+        if video.video_id in video_ids
+        if stored_frames(video, frames) < 2 or video.num_frames < min_frames
+    ]
+    for path in too_short:
+        log.warning(f"Left out: {path} has too few frames for {method}")
+    return len(video_ids) - len(too_short)
 
 
 def _describe_score(table: Path, method: str) -> str:

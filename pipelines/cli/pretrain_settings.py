@@ -75,17 +75,25 @@ def read_file(videos: Videos, method: str, labelled: Path | None, preset: str) -
     name = dataset_name(videos.root, videos.is_listed, PRETRAIN_SUFFIX)
     path = Path(f"{name}.yaml")
     values = read_config_file(path) if path.exists() else _initial_settings(name, videos.root)
-    if few := (values.get("presets") or {}).pop(f"{name}_few_videos", None):
-        values = merged(values, {"targets": {name: {"preset": few["base"]}}})
+    few = (values.get("presets") or {}).pop(f"{name}_few_videos", None)
+    target = (values.get("targets") or {}).get(name, {})
+    if few and target.get("preset") == f"{name}_few_videos":
+        target["preset"] = few["base"]
     file = SettingsFile(name, values)
     if videos.is_listed:
         file = file.changed({"datasets": {name: {"files": sorted(videos.files.values())}}})
     if preset:
         file = file.changed({"presets": {name: {"base": preset}}})
+        file = file.changed({"targets": {name: {"preset": name}}})
     if labelled:
         file = _with_labels(file, labelled)
     if file.is_scored:
-        file = file.changed({"targets": {name: {"leaderboard": ["random", method]}}})
+        splits = file.values["datasets"][f"{name}_labelled"].get("splits")
+        tested = file.values["targets"][name].get("splits") or ["split1"]
+        if splits and tested[0] not in splits:
+            tested = splits[:1]
+        scored = {"splits": tested, "leaderboard": ["random", method]}
+        file = file.changed({"targets": {name: scored}})
     return file
 
 
@@ -109,8 +117,7 @@ def _with_labels(file: SettingsFile, folder: Path) -> SettingsFile:
     root, _, options = configured_folders(folder)
     options = (options if root.samefile(folder) else {}) | {"root": format_root(folder)}
     options.pop("labels", None)  # if the folder is also the one to pretrain on
-    split = (options.get("splits") or ["split1"])[0]
-    target = {"dataset": dataset, "source": [view], "splits": [split]}
+    target = {"dataset": dataset, "source": [view], "splits": ["split1"]}
     target["seeds"] = file.values.get("targets", {}).get(name, {}).get("seeds", SCORED_SEEDS)
     datasets = file.values["datasets"] | {dataset: options}
     return file._replace(values=file.values | {"datasets": datasets}).changed(

@@ -42,6 +42,11 @@ def test_a_copied_folder_embeds_and_exports(folder):
     output = motion(folder, f"{pretrain} --preset smoke")
 
     assert all(text in output for text in ("broken.mp4", "r2plus1d-tiny", "embed results/videos_m"))
+    refusal = Workspace(folder, REPOSITORY, {}).execute(
+        ["pipelines.cli.main", "pretrain", "videos", "--method", "video_la_idt"]
+    )
+    assert refusal.returncode
+    assert all(text in refusal.stdout for text in ("1.avi has too few frames", "found 1."))
     other = folder / "other"
     shutil.copytree(folder / "results/videos_mosi", other / "results/videos_mosi")
     shutil.move(folder / "videos", other / "new_videos")
@@ -90,6 +95,17 @@ def test_settings_follow_the_number_of_videos(folder):
     ]
     with pytest.raises(ConfigError, match="ffmpeg"):
         lowered(3)
+
+
+def test_edits_of_the_target_are_kept(folder):
+    videos, name = find_videos([Path("videos")]), "videos_pretrain"
+    file, _ = for_few_videos(read_file(videos, "mosi", Path("videos"), ""), "mosi", 3)
+    edits = {"targets": {name: {"preset": "gpu"}}}
+    file.changed(edits | {"datasets": {f"{name}_labelled": {"splits": ["a", "b"]}}}).save()
+
+    target, _ = read_file(videos, "mosi", None, "").resolved()
+
+    assert (target["preset"], target["splits"]) == ("gpu", ["a"])
 
 
 @pytest.mark.parametrize(

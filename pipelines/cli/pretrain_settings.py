@@ -13,13 +13,14 @@ from pipelines.io.errors import ConfigError
 from pipelines.runner.offline import read_quietly
 from pipelines.settings.config_file import read_config_file
 from pipelines.settings.methods import PRETRAIN_SUFFIX
-from pipelines.settings.sections import Section, at_path, merged, nested
+from pipelines.settings.sections import Section, at_path, leaves, merged, nested
 
 DEFAULT_PRESET = "laptop_pretraining"
 # An interval needs several seeds.
 SCORED_SEEDS = [0, 1, 2]
 HEADER = """\
-# Settings of `motion pretrain`, which keeps your values, but not your comments. On a cluster:
+# Settings of `motion pretrain`, which keeps your values, but not your comments. Each run rewrites
+# the target's `leaderboard`, and any preset whose name ends in _few_videos. On a cluster:
 # motion make results/{pool}_METHOD/model.pt --configfile {name}.yaml --workflow-profile slurm
 """
 # MoDist and Video LA tell videos apart, which a few long recordings make trivial.
@@ -76,6 +77,12 @@ def read_file(videos: Videos, method: str, labelled: Path | None, preset: str) -
     path = Path(f"{name}.yaml")
     values = read_config_file(path) if path.exists() else _initial_settings(name, videos.root)
     few = (values.get("presets") or {}).pop(f"{name}_few_videos", None)
+    rewritten = {"base", *(key for limits in VIDEOS_PER_UNIT.values() for key in limits)}
+    if edits := [key for key, _ in leaves(few or {}) if key not in rewritten]:
+        raise ConfigError(
+            f"{path}: each run rewrites presets.{name}_few_videos, so expected no edits there, "
+            f"found {edits[0]}; move it to presets.{name}"
+        )
     target = (values.get("targets") or {}).get(name, {})
     if few and target.get("preset") == f"{name}_few_videos":
         target["preset"] = few["base"]

@@ -106,6 +106,9 @@ def test_edits_of_the_target_are_kept(folder):
     target, _ = read_file(videos, "mosi", None, "").resolved()
 
     assert (target["preset"], target["splits"]) == ("gpu", ["a"])
+    file.changed({"presets": {f"{name}_few_videos": {"clips": {"num_frames": 4}}}}).save()
+    with pytest.raises(ConfigError, match=r"clips\.num_frames"):
+        read_file(videos, "mosi", None, "")
 
 
 @pytest.mark.parametrize(

@@ -47,7 +47,7 @@ OTHER_TORCH := $(wildcard .venv/lib/*/site-packages/torch-*+*.dist-info)
 	@rm -f $@ && touch .venv/.installing
 	@[ -x $(BIN)/pip ] || $(BIN)/python -m ensurepip --upgrade --default-pip
 	$(BIN)/python -m pip install --quiet "$$(grep '^uv==' envs/requirements.txt)"
-	@echo 'Installing into .venv: $(if $(TORCH),3,8) GB'
+	@echo 'Installing into .venv$(if $(OTHER_TORCH),,: $(if $(TORCH),3,8) GB)'
 	@if [ -d "$(OTHER_TORCH)" ]; then \
 		echo 'Keeping $(basename $(notdir $(OTHER_TORCH))). For the pinned PyTorch, delete .venv.'; \
 	elif [ -n "$(TORCH)" ]; then \

@@ -8,9 +8,9 @@ import torch
 
 from pipelines.clustering import kmeans
 from pipelines.data import ava, class_subsets, generate_demo
+from pipelines.evaluation import classify_vectors
 from pipelines.flow import edge_store, extract_flow
 from pipelines.io.errors import PipelineError
-from pipelines.labs.classifiers import classify_vectors
 from pipelines.models import backbones, heads
 from pipelines.pretraining import import_weights, memory_bank, modist_clips, pretrain_modist
 from pipelines.settings.clips import ClipConfig

@@ -24,7 +24,7 @@ export OMP_WAIT_POLICY := passive
 # Otherwise each job would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help setup demo check test test-fast test-slow test-release lint lint-types lint-rest docs bench pins
+.PHONY: help setup demo check test test-fast test-slow test-release lint lint-types lint-rest lint-docs docs bench pins
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-14s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -70,14 +70,15 @@ demo: setup ## Table 5 and its report, from built-in synthetic clips
 		--configfile docs/examples/demo_small.yaml
 
 # The linters run beside the tests, whose start and end leave a core idle.
-test: setup ## lint and the fast tests, before each commit
+test: setup ## the code's lint and the fast tests, before each commit
 	@$(MAKE) --no-print-directory -j 3 test-fast lint-types lint-rest
 	@echo 'The deselected slow tests, such as those on Slurm and a simulated GPU, run with: make test-slow'
 
 test-fast:
 	$(PYTEST) -m "not slow and not release"
 
-test-slow: setup ## the slow tests, which CI runs too
+test-slow: setup ## the slow tests and the manual's lint, which CI runs too
+	@$(MAKE) --no-print-directory lint-docs
 	$(PYTEST) -m "slow and not release"
 
 test-release: setup ## all other tests, before a release: the middle releases and Wine
@@ -87,7 +88,7 @@ test-release: setup ## all other tests, before a release: the middle releases an
 check: test
 
 lint: setup ## ruff, Biome, mypy, import layers, generated docs, snakefmt, snakemake --lint, codespell, the docs site
-	@$(MAKE) --no-print-directory -j 2 lint-types lint-rest
+	@$(MAKE) --no-print-directory -j 2 lint-types lint-rest lint-docs
 
 lint-types:
 	$(BIN)/mypy
@@ -98,15 +99,17 @@ lint-rest:
 	@if $(BIOME) --version 2> /dev/null; then $(BIOME) check --error-on-warnings pipelines tests docs; \
 		else echo 'Skipped the lint of the JavaScript: Biome needs Node.js, and a download on first use'; fi
 	$(BIN)/lint-imports
+	$(BIN)/snakefmt --check workflow/Snakefile rules
+	$(BIN)/snakemake --lint
+	$(BIN)/codespell
+
+lint-docs:
 	$(BIN)/python -m pipelines.settings.write_reference --check
 	$(BIN)/python -m tests.contract.write_artifacts --check
 	$(BIN)/python -m docs.scripts.write_api --check
 	$(BIN)/python -m docs.scripts.write_commands --check
 	$(BIN)/python -m docs.scripts.write_tables --check
 	$(BIN)/python -m docs.scripts.write_verdicts --check
-	$(BIN)/snakefmt --check workflow/Snakefile rules
-	$(BIN)/snakemake --lint
-	$(BIN)/codespell
 	$(MKDOCS) build
 
 docs: setup ## build the documentation site, site/index.html

@@ -47,6 +47,11 @@ def pytest_sessionfinish() -> None:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    if config.option.markexpr.startswith("not slow") and collection_path.suffix == ".py":
+        # Importing them would take each worker several seconds.
+        return (
+            True if b"\npytestmark = pytest.mark.slow\n" in collection_path.read_bytes() else None
+        )
     if not is_portable_run(config):
         return None
     files = collection_path.rglob("test_*.py") if collection_path.is_dir() else [collection_path]

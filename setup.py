@@ -42,7 +42,7 @@ setup(
     package_dir={f"pipelines.{name}": name for name in FOLDERS},
     # Templates and tables are stored beside the modules that read them.
     package_data={
-        "pipelines": ["*/*", "labs/*/*"],
+        "pipelines": ["README.md", "*/*", "labs/*/*"],
         **{f"pipelines.{name}": ["**/*"] for name in FOLDERS},
     },
     options={"build": {"build_base": BUILD.name}},

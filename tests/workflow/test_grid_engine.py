@@ -87,11 +87,11 @@ def test_table5_equals_a_local_run_after_ctrl_c_and_a_time_limit(tmp_path):
 
         (log,) = project.files("logs/*/finetune/*.log")
         log.unlink()
-        with running(MODEL.format(0), "--set-resources", "finetune:runtime=1") as run:
+        with running(MODEL.format(0), "--set-resources", "finetune:runtime=2") as run:
             suspend_after_a_checkpoint(run)
         assert run.returncode == 0, output.read_text()
         assert "time limit" in output.read_text()
-        assert RESUMED in log.read_text()
+        assert RESUMED in output.read_text().partition("time limit")[2]
 
         with running("results/ucf101_table5.csv") as run:
             pass

@@ -17,6 +17,7 @@ ENTRIES = {
     "targets": ("demo", {}),
     "datasets": ("mine", {"root": "clips"}),
     "protocols": ("mine", {"evaluation": {}}),
+    "views": ("mine", {"dataset": "demo"}),
     "sweeps": ("mine", {"target": "demo", "grids": {}}),
 }
 # A shipped recipe of each objective, unless it has the objective's name.

@@ -3,7 +3,10 @@
 import logging
 import os
 import shutil
-from collections.abc import Iterable
+import subprocess
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
 
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import project_folder
@@ -14,6 +17,8 @@ from pipelines.settings.sections import Section
 # By this variable, the submit commands of our profiles find their scripts.
 FOLDER_VARIABLE = "PIPELINE_SCHEDULERS"
 SUBMIT = " submit {name} {threads} {resources.mem_mb} {resources.runtime} {resources.gpu}"
+# common.sh keeps a file ID.job there, from a job's submission until its end is noticed.
+RECORDS = Path("logs/cluster")
 
 log = logging.getLogger(__name__)
 
@@ -35,6 +40,20 @@ def connect(settings: Snakemake, compute: Section) -> None:
     os.environ[FOLDER_VARIABLE] = str(project_folder() / "workflow/schedulers")
     for key, value in compute["scheduler"].items():
         os.environ[f"PIPELINE_SCHEDULER_{key.upper()}"] = str(value)
+
+
+@contextmanager
+def cancelling(settings: Snakemake) -> Iterator[None]:
+    """Cancel this run's jobs if it is interrupted: Snakemake misses those that it is checking."""
+    earlier = {*RECORDS.glob("*.job")}
+    try:
+        yield
+    except BaseException:
+        ids = sorted(path.stem for path in {*RECORDS.glob("*.job")} - earlier)
+        if ids and settings.cancel_cmd:
+            # The scheduler complains of those that have ended.
+            subprocess.run([settings.cancel_cmd, *ids], capture_output=True, check=False)
+        raise
 
 
 def warn_of_unknown_executor(name: str, jobs: Iterable[Snakemake], compute: Section) -> None:

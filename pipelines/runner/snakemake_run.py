@@ -243,6 +243,7 @@ class SnakemakeRun:
                 logger.warning(warning)
         elif schedulers.is_our_profile(settings):
             schedulers.connect(settings, self._plan.settings.compute)
+            self._while_jobs_run.enter_context(schedulers.cancelling(settings))
         else:
             self._unknown_executor = executor
 

@@ -175,3 +175,21 @@ def test_condas_recipe_follows_the_pins_and_needs_a_clone(tmp_path, monkeypatch)
     monkeypatch.setattr(deployment, "is_installed", lambda: True)
     with pytest.raises(ConfigError, match="clone"):
         deployment.check_deployment(workflow)
+
+
+def test_an_interrupted_run_cancels_its_own_jobs(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (cancel := tmp_path / "qdel").write_text('#!/bin/sh\necho "$@" > cancelled\n')
+    cancel.chmod(0o755)
+    schedulers.RECORDS.mkdir(parents=True)
+    (schedulers.RECORDS / "6.job").touch()
+
+    def run():
+        with schedulers.cancelling(SimpleNamespace(cancel_cmd=str(cancel))):
+            (schedulers.RECORDS / "7.server.job").touch()
+            raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        run()
+
+    assert (tmp_path / "cancelled").read_text() == "7.server\n"

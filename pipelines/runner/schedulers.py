@@ -61,5 +61,5 @@ def warn_of_unknown_executor(name: str, jobs: Iterable[Snakemake], compute: Sect
         log.warning(
             f"The executor {name} may not ask for GPUs, and a job without one then runs on the "
             "CPU, many times slower. Use --workflow-profile slurm, pbs, sge, lsf or htcondor. Or "
-            "add --config compute.device=cuda to make such a job fail, or =cpu to accept it."
+            "add --config set=compute.device=cuda to make such a job fail, or =cpu to accept it."
         )

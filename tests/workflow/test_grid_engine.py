@@ -99,7 +99,8 @@ def test_table5_equals_a_local_run_after_ctrl_c_and_a_time_limit(tmp_path):
         assert project.results() == local.results()
 
         # The node grants a GPU that it lacks.
-        with running(MODEL.format(1), "--config", "compute.device=auto") as run:
+        options = "--set-threads", "finetune=1", "--config", "set=compute.device=auto"
+        with running(MODEL.format(1), *options) as run:
             pass
         assert run.returncode == 1
         assert "GPU" in output.read_text()

@@ -144,7 +144,7 @@ def for_few_videos(file: SettingsFile, method: str, num_videos: int) -> tuple[Se
             "recordings as they are"
         )
     lowered = {}
-    # Those of all methods, so that the file suits each.
+    # Lower the settings of every method, since they share this file.
     for limits in VIDEOS_PER_UNIT.values():
         for key, videos_per_unit in limits.items():
             limit = max(num_videos, MIN_CONTRASTED) // videos_per_unit

@@ -38,8 +38,8 @@ def leaking_videos(
         or (PurePosixPath(video.path).stem, video.num_frames) in names
         or not groups.isdisjoint(_possible_groups(video.path, tested.recording))
     }
-    others = [video for video in videos if video.video_id not in leaking]
-    return leaking | _with_same_frames(others, root, held, tested.root)
+    remaining = [video for video in videos if video.video_id not in leaking]
+    return leaking | _with_same_frames(remaining, root, held, tested.root)
 
 
 def _possible_groups(path: str, recording: str) -> set[str]:

@@ -32,4 +32,4 @@ def test_copies_and_recordings_of_test_clips_leak(tmp_path, make_video):
 
     ids = leaking_videos([*leaking, *others], str(tmp_path / "pool"), clips, tested)
 
-    assert ids == {one.video_id for one in leaking}
+    assert ids == {leak.video_id for leak in leaking}

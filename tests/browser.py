@@ -102,11 +102,13 @@ class Browser:
         text = {"text": key} if len(key) == 1 else {"text": "\r"} if key == "Enter" else {}
         self.tell("Input.dispatchKeyEvent", type="keyDown", key=key, autoRepeat=is_repeated, **text)
 
-    def click(self, selector: str, num_clicks: int = 1) -> None:
+    def click(self, selector: str, num_clicks: int = 1, gap_seconds: float = 0.1) -> None:
         """Click an element with the mouse, which moves the focus, unlike its `click()`."""
         box = self.ask(f"document.querySelector({selector!r}).getBoundingClientRect().toJSON()")
         about = {"x": box["x"] + 5, "y": box["y"] + 5, "button": "left"}
+        start = time.time()
         for count in range(1, num_clicks + 1):
+            about["timestamp"] = start + count * gap_seconds  # whatever the machine's load
             for kind in ("mousePressed", "mouseReleased"):
                 self.tell("Input.dispatchMouseEvent", type=kind, clickCount=count, **about)
 

@@ -8,8 +8,6 @@ import { Timeline } from "./editor_timeline.mjs";
 import { Video } from "./editor_video.mjs";
 
 const PROGRESS_MS = 5000; // During playback, the progress is saved this often.
-// The second click of a double click would act on the next event, or confirm a question unread.
-const SINGLE_CLICK_ACTIONS = ["accept", "remove", "markRecording"];
 const at = (id) => document.getElementById(id);
 
 // Move the last request's error to a banner that the next request won't hide.
@@ -130,10 +128,7 @@ export class Page {
   #listen() {
     const { send } = this;
     for (const button of document.querySelectorAll("button[id]")) {
-      if (!isAction(button.id)) continue;
-      button.onclick = ({ detail }) => {
-        if (detail < 2 || !SINGLE_CLICK_ACTIONS.includes(button.id)) send(button.id);
-      };
+      if (isAction(button.id)) button.onclick = () => send(button.id);
     }
     at("toggleZoom").onclick = () => this.video.toggleZoom();
     at("zoomIn").onclick = () => this.timeline.zoom(0.5);

@@ -14,7 +14,10 @@ from tests.searches import searched, write_search
 
 
 @pytest.mark.slow
-def test_accept_ignores_the_second_click(served, tmp_path, monkeypatch):
+@pytest.mark.parametrize(("gap_seconds", "num_accepted"), [(0.1, 1), (0.4, 2)])
+def test_accept_ignores_only_a_quick_second_click(
+    served, tmp_path, monkeypatch, gap_seconds, num_accepted
+):
     monkeypatch.chdir(tmp_path)
     events = [(start, start + 1, "groom", 0.9) for start in (1, 3, 5)]
     write_search(Path("events.csv"), searched("new/a.avi", *events))
@@ -23,7 +26,7 @@ def test_accept_ignores_the_second_click(served, tmp_path, monkeypatch):
         page = EditorPage(browser, served(editor.list_handlers()))
         page.press("ArrowDown")
         page.wait_until_paused()
-        browser.click("#accept", num_clicks=2)
+        browser.click("#accept", num_clicks=2, gap_seconds=gap_seconds)
         browser.ask("editor.commands.then(() => editor.saving).then(() => true)")
 
-    assert (pd.read_csv("events_reviewed.csv")[STATUS] == "accepted").sum() == 1
+    assert (pd.read_csv("events_reviewed.csv")[STATUS] == "accepted").sum() == num_accepted

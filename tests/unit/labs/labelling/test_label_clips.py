@@ -101,9 +101,14 @@ def test_a_key_or_click_labels_the_clip_on_screen_once(folder, served, tmp_path)
         browser.hold("Enter", is_repeated=True)
         check()
 
-        # A labelled clip shows no suggestion, so Enter accepts none.
+        # After a wrong key, Enter accepts the suggestion on screen.
+        browser.ask("Object.defineProperty(document, 'hidden', {value: true}); 0")  # Stop polling.
         browser.press("ArrowLeft")
-        browser.ask("state.clips[shown].guess = {label: 'hidden'}; draw()")
+        browser.press("2")
+        browser.wait_for("waiting.length === 0")
+        browser.press("ArrowLeft")
+        browser.ask("state.clips[shown].guess = {label: state.classes[0], percent: 99}; draw()")
+        expect("document.getElementById('guess').textContent.split('?')[0]")
         browser.press("Enter")
         check()
 

@@ -1,0 +1,16 @@
+// The second click of a double click would act on the next clip or event, or confirm a question
+// unread. A system also counts slower clicks as double, but those are deliberate.
+const DOUBLE_CLICK_MS = 300;
+let lastClickMs = 0;
+document.addEventListener(
+  "click",
+  (event) => {
+    if (!event.target.closest("[data-single-click]")) return;
+    if (event.detail > 1 && event.timeStamp - lastClickMs < DOUBLE_CLICK_MS) {
+      event.stopPropagation();
+    } else {
+      lastClickMs = event.timeStamp;
+    }
+  },
+  { capture: true },
+);

@@ -37,6 +37,8 @@ def predictions_of(run: Path) -> Path:
 
 def network_without_test(path: Path) -> Path | None:
     """Return the `model.pt` at a path or in it, if it can only embed, as that of a pretraining."""
+    if (path / MODEL_CONFIG).is_file():
+        return None
     file = path / "model.pt" if path.is_dir() else path
     if file.suffix == ".pt" and file.is_file() and not predictions_of(file.parent).is_file():
         return file

@@ -10,6 +10,7 @@ from pipelines.labs.inference.model_folder import (
     check_model_output,
     write_model,
 )
+from pipelines.labs.inference.paths import only_embeds
 from tests.unit.labs.inference.conftest import build_model, build_parts
 
 
@@ -27,6 +28,13 @@ def test_a_folder_gives_the_model_back(folder, videos):
     expected = build_model(num_members=2).predict(videos / "0.avi")
     assert model.predict(str(videos / "0.avi")) == expected
     assert (folder / CARD).read_text() == f"# mine\n\n{written_by()}\n"
+
+
+def test_a_network_in_a_models_folder_does_not_hide_the_model(folder):
+    (folder / "model.pt").touch()
+
+    assert not only_embeds(str(folder))
+    assert only_embeds(str(folder / "model.pt"))
 
 
 @pytest.mark.parametrize(

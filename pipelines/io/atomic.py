@@ -170,7 +170,8 @@ def explained_full_disk() -> Iterator[None]:
             raise
         if (number := error_number(cause)) not in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
             raise
-        path = os.fsdecode(cause.filename) if cause.filename else f"a file in {Path.cwd()}"
+        # A failed write has no file name. It may also be to a temporary file or to stdout.
+        path = os.fsdecode(cause.filename or f"a file, probably in {Path.cwd()}")
         message = f"cannot write {path}: {_CAUSES[number]}. Finished results are kept"
         raise PipelineError(message) from error
 

@@ -45,7 +45,8 @@ def describe_misfiled(root: Path, table: Path, rows: Rows) -> list[str]:
         return []
     return [
         f"These clips are in another class's folder, and keep their label in {table}: "
-        f"{listed(misfiled, MAX_NAMED)}. Correct the label, or move the clip to its class's folder"
+        f"{listed(misfiled, MAX_NAMED)}. If a label is wrong, correct it. If it is right, nothing "
+        "needs to be done; moving the clip to its class's folder ends this warning"
     ]
 
 

@@ -3,6 +3,7 @@
 import itertools
 import logging
 import math
+import re
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -116,6 +117,14 @@ def _num_shards(num_videos: int) -> int:
     return max(FEW_SHARDS, min(num_videos, MAX_SINGLE_VIDEOS), for_many)
 
 
+def _has_only_shallow_images(name: str) -> bool:
+    """Legacy (0.13): its images stay valid after their settings file was deleted."""
+    folders = Path("results/images").glob(f"*/*/{name}")
+    files = [folder.parents[1] / "settings.json" for folder in folders]
+    stored = "".join(file.read_text("utf-8") for file in files if file.is_file())
+    return {*re.findall(r'"num_scales": (\d+)', stored)} == {"5"}
+
+
 def _initial_settings(name: str, folder: Path, num_videos: int) -> Section:
     # After the file was deleted, another number would be refused as a costly change.
     probed = sorted(Path("results/data", name, "probed").glob("shard-????-of-????.parquet"))
@@ -124,13 +133,14 @@ def _initial_settings(name: str, folder: Path, num_videos: int) -> Section:
     # Finished results of release 0.13 include those of their empty shards.
     if not probed or len(probed) < num_shards:
         dataset["skip_empty_shards"] = True
+    flow = {} if _has_only_shallow_images(name) else {"tvl1": {"num_scales": NUM_SCALES}}
     return {
         "datasets": {name: dataset},
         "presets": {
             name: {
                 "base": "paper",
                 "frames": {"target_fps": None, "max_frames": None},
-                "motion": {"flow": {"tvl1": {"num_scales": NUM_SCALES}}, "edges": {"flow": "tvl1"}},
+                "motion": {"flow": flow, "edges": {"flow": "tvl1"}},
                 "trajectories": {"max_height_px": None},
             }
         },

@@ -26,6 +26,9 @@ from pipelines.video.decoding import FlowArray, lagged
 
 # Minimum side of a pyramid level, as in OpenCV.
 MIN_LEVEL_PX = 16
+# Deeper pyramids spread an object's flow over a plain background, so plain frames get at most
+# OpenCV's default. In those, this share of the pixels varies by under two grey levels.
+PLAIN_LEVELS, PLAIN_SHARE = 5, 0.75
 
 
 class PreparedFrame(NamedTuple):
@@ -59,8 +62,11 @@ class Tvl1Solver:
 
     def flow(self, previous: PreparedFrame, current: PreparedFrame) -> FlowArray:
         """Compute the flow ``(2, H, W)`` in px between two prepared frames."""
-        self._levels[-1].flow[:] = 0
-        for number in reversed(range(len(self._levels))):
+        num_levels = len(self._levels)
+        if num_levels > PLAIN_LEVELS and _is_plain(previous.images[PLAIN_LEVELS - 1]):
+            num_levels = PLAIN_LEVELS
+        self._levels[num_levels - 1].flow[:] = 0
+        for number in reversed(range(num_levels)):
             level = self._levels[number]
             level.solve(previous.images[number], current.stacks[number])
             if number:
@@ -144,6 +150,11 @@ def check_supported(parameters: Tvl1Parameters) -> None:
             f"{parameters.gamma}; set it to 0, or replace tvl1 with tvl1-opencv "
             "(motion.flow.source, motion.edges.flow)"
         )
+
+
+def _is_plain(image: FloatArray) -> bool:
+    local_range = cv2.morphologyEx(image, cv2.MORPH_GRADIENT, np.ones((3, 3), np.uint8))
+    return bool(np.mean(local_range < 2) > PLAIN_SHARE)
 
 
 def _allocate(length: int) -> FloatArray:

@@ -41,7 +41,7 @@ class Tvl1Parameters(Config):
     tau: Positive = 0.25  # Time step of the dual update, at most 0.25 for convergence.
     lambda_: Positive = 0.15  # Weight of the data term; smaller is smoother.
     theta: Positive = 0.3  # Coupling between the data and regularisation terms.
-    num_scales: Count = 5  # Pyramid levels.
+    num_scales: Count = 5  # Pyramid levels. `tvl1` gives a mostly plain frame at most five.
     num_warps: Count = 5  # Warps per level.
     epsilon: Positive = 0.01  # Iterations stop when the mean change is below this.
     inner_iterations: Count = 30  # Dual updates between median filtering steps.

@@ -1,5 +1,6 @@
 """The commands of docs/extract.md, and the refusals before any flow or tracking."""
 
+import json
 import re
 import shlex
 import shutil
@@ -204,6 +205,19 @@ def test_new_settings_follow_fast_motion_and_older_ones_get_a_warning(
     path.write_text(yaml.safe_dump(settings))
     warn_of_shallow_pyramid(path, "edges")
     assert "motion.flow.tvl1.num_scales" in caplog.text
+
+
+@pytest.mark.parametrize("num_scales", [5, 32])
+def test_deleted_settings_keep_the_pyramid_of_their_images(tmp_path, monkeypatch, num_scales):
+    monkeypatch.chdir(tmp_path)
+    Path("results/images/0123/flow_images/videos_extract").mkdir(parents=True)
+    stored = {"settings": {"flow": {"tvl1": {"num_scales": num_scales}}}}
+    Path("results/images/0123/settings.json").write_text(json.dumps(stored))
+
+    path = save_settings("videos_extract", tmp_path, 1, {})
+
+    flow = yaml.safe_load(path.read_text())["presets"][path.stem]["motion"]["flow"]
+    assert msgspec.convert(flow, FlowConfig).tvl1.num_scales == num_scales
 
 
 def write_frames(folder, extension):

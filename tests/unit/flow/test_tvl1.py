@@ -131,3 +131,15 @@ def test_only_the_illumination_term_is_refused():
     check_supported(Tvl1Parameters(tau=0.1, median_filtering=1))
     with pytest.raises(ConfigError, match=r"gamma.*found 0\.5.*tvl1-opencv"):
         check_supported(Tvl1Parameters(gamma=0.5))
+
+
+@pytest.mark.slow
+def test_a_deep_pyramid_leaves_a_plain_background_still():
+    frames = [np.full((128, 170), 220, np.uint8) for _ in range(2)]
+    for frame, x in zip(frames, (70, 78), strict=True):
+        cv2.circle(frame, (x, 60), 12, 50, -1)
+
+    (flow,) = fields(frames, Tvl1Parameters(num_scales=32))
+
+    assert np.abs(flow[:, :20]).max() < 2
+    np.testing.assert_array_equal(flow, fields(frames, Tvl1Parameters())[0])

@@ -28,6 +28,11 @@ def is_our_profile(settings: Snakemake) -> bool:
     return SUBMIT in (getattr(settings, "submit_cmd", None) or "")
 
 
+def passes_on_gpus(settings: Snakemake) -> bool:
+    """Return whether the executor is cluster-generic with a command that reads `gpu`."""
+    return "{resources.gpu}" in (getattr(settings, "submit_cmd", None) or "")
+
+
 def connect(settings: Snakemake, compute: Section) -> None:
     """Give the scripts the site's names. Raise a ConfigError unless they can submit these jobs."""
     if not shutil.which(settings.cancel_cmd or "sh"):

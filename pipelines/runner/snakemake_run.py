@@ -233,8 +233,8 @@ class SnakemakeRun:
     def _connect(self, executor: str, settings: Snakemake) -> None:
         """Prepare for submitting jobs; `settings` are the executor's."""
         workflow = self._workflow
-        self._log.listeners.insert(0, TimeLimits(workflow, is_slurm=executor == "slurm"))
         if executor == "slurm":
+            self._log.listeners.insert(0, TimeLimits(workflow))
             self.cluster.connect(settings)
             queue = Queue(workflow, settings, self.cluster.count_workers)
             self._log.listeners.append(queue)
@@ -242,9 +242,10 @@ class SnakemakeRun:
             if warning := describe_site_defaults(workflow):
                 logger.warning(warning)
         elif schedulers.is_our_profile(settings):
+            self._log.listeners.insert(0, TimeLimits(workflow, is_slurm=False))
             schedulers.connect(settings, self._plan.settings.compute)
             self._while_jobs_run.enter_context(schedulers.cancelling(settings))
-        else:
+        elif not schedulers.passes_on_gpus(settings):
             self._unknown_executor = executor
 
     def _execute_and_link(self, execute: Callable[[], None]) -> None:

@@ -1,7 +1,7 @@
 """The record of what a user has forced, as after the repair of a faulty library.
 
-Once a forced job has started, all forced jobs of its rule have a request until they have finished,
-so that a later run computes them if this one is interrupted.
+Once a forced job has started, the forced jobs have a request until they have finished, so that a
+later run computes them if this one is interrupted.
 
 A shard is identified by its inputs, since hashing its gigabytes would keep a GPU waiting. Forcing
 may give it other content from the same inputs, so it then gets a token of that content, which the

@@ -53,11 +53,19 @@ class OutputKeeper(logging.Handler):
         Adoption(self._workflow, self._rules).adopt(new_jobs)
 
     def _request(self, started: Iterable[Snakemake]) -> None:
-        """Make the forcing of a rule outlast this run, once one of its forced jobs has started."""
+        """Make the forcing outlast this run, once a forced job has started.
+
+        -F is often given by mistake, so it lasts only for the rules that have started.
+        """
         new_jobs = (job for job in started if job not in self._requested)
         rules = {job.rule for job in new_jobs if _is_forced(self._workflow, job)}
-        for job in self._jobs() if rules else ():
-            if job.rule in rules and job not in self._requested and _is_forced(self._workflow, job):
+        if not rules:
+            return
+        jobs = self._jobs()
+        if self._workflow.dag_settings.forceall:
+            jobs = [job for job in jobs if job.rule in rules]
+        for job in jobs:
+            if job not in self._requested and _is_forced(self._workflow, job):
                 self._requested.add(job)
                 write_text(request_path(job.output[0]), job.output[0])
 

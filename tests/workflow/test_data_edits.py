@@ -313,8 +313,7 @@ def test_a_job_stays_forced_until_it_has_finished(finished, is_cancelled):
         assert computed_rules(project) <= {"train_teacher"}
     else:
         assert REQUESTS.as_posix() in project.motion(*project.command, "-n").stdout
-        # No job of self_train had started.
-        assert computed_rules(project) == {"train_teacher"}
+        assert computed_rules(project) == {"train_teacher", "self_train"}
     assert "Nothing to be done" in project.motion(*project.command).stdout
 
 

@@ -17,9 +17,15 @@ presets:
           motion: {source_px: 60, mask_ratio: [0.5, 0.9]}
           colours: {brightness: 0.4, contrast: 0.3, saturation: 0.3, hue: 0.1}
     evaluation:
-      finetuning: {batch_size: 18, dropout: 0.5, schedule: {length: 300, warmup: 30}}
+      finetuning:
+        batch_size: 18
+        dropout: 0.5
+        optimizer: {learning_rate: 0.0015}
+        schedule: {length: 300, warmup: 30}
       methods:
-        random: {schedule: {length: 900, warmup: 90}} # as many steps as both stages of MoSI
+        random:
+          optimizer: {learning_rate: 0.012}
+          schedule: {length: 900, warmup: 90} # as many steps as both stages of MoSI
   mosi_motion_ucf101: {base: mosi_motion, labels: {groups_per_class: 4}}
 targets:
   ut: {preset: mosi_motion, seeds: &seeds [0, 1, 2, 3, 4, 5, 6, 7]}

@@ -10,7 +10,11 @@ rows:
       # An untrained network has no batch norm statistics, which would weaken this baseline.
       evaluation.finetuning.frozen_statistics: updated
       evaluation.finetuning.dropout: 0.0
-      evaluation.finetuning.optimizer.learning_rate: 0.03
+      evaluation.finetuning.optimizer.learning_rate: 0.01
       evaluation.finetuning.schedule: {length: 200, warmup: 20}
       defines_row: [evaluation.finetuning.trainable]
-  - {name: mosi_linear, method: mosi, measures: [top1, gain], gain_over: untrained_linear, changes: *linear_probe}
+  - name: mosi_linear
+    method: mosi
+    measures: [top1, gain]
+    gain_over: untrained_linear
+    changes: {<<: *linear_probe, evaluation.finetuning.optimizer.learning_rate: 0.1}

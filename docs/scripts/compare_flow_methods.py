@@ -13,12 +13,11 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from pipelines.cli.extract_settings import NUM_SCALES
 from pipelines.flow.methods import build_flow
 from pipelines.settings.motion import FlowConfig, RaftParameters, Tvl1Parameters
 
 SCORES = Path(__file__).parents[1] / "scores/flow_methods.csv"
-DEEP = FlowConfig(tvl1=Tvl1Parameters(num_scales=NUM_SCALES))
+DEEP = FlowConfig(tvl1=Tvl1Parameters(num_scales="auto"))
 METHODS = {
     "tvl1": ("tvl1", FlowConfig()),
     "tvl1 deep": ("tvl1", DEEP),

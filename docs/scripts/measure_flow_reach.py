@@ -13,7 +13,6 @@ import cv2
 import msgspec
 import numpy as np
 
-from pipelines.cli.extract_settings import NUM_SCALES
 from pipelines.flow.methods import build_flow
 from pipelines.plan.video import flow_size
 from pipelines.settings.load import read_settings
@@ -25,7 +24,7 @@ SHIFTS_PX = (1, 2, 3, 4, 6, 8, 12, 16, 20, 24, 32, 40, 48, 64, 80)
 EXTRACTION = {
     "base": "paper",
     "frames": {"size": 256},
-    "motion": {"flow": {"tvl1": {"num_scales": NUM_SCALES}}, "edges": {"flow": "tvl1"}},
+    "motion": {"flow": {"tvl1": {"num_scales": "auto"}}, "edges": {"flow": "tvl1"}},
 }
 
 

@@ -15,6 +15,7 @@ from pipelines.cli.train import format_root
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError
 from pipelines.settings.config_file import read_config_file
+from pipelines.settings.motion import ALL_SCALES
 from pipelines.settings.sections import Section, merged, nested
 from pipelines.settings.target_names import plain_name
 from pipelines.settings.values import FEW_SHARDS
@@ -29,9 +30,6 @@ HEADER = """\
 """
 # A new video repeats its shard, and so does an interruption. Each shard costs a job's start-up.
 MAX_SINGLE_VIDEOS, VIDEOS_PER_SHARD, MAX_SHARDS = 64, 50, 2000
-# TV-L1's pyramid ends at 16 px, so it is as deep as any frame allows. OpenCV's five levels lose
-# motion of over about 20 px.
-NUM_SCALES = 32
 
 
 def dataset_name(folder: Path, is_listed: bool = False, suffix: str = SUFFIX) -> str:
@@ -102,12 +100,14 @@ def save_settings(
 
 
 def warn_of_shallow_pyramid(path: Path, kind: str) -> None:
-    """Legacy (0.13): its settings keep OpenCV's pyramid, and so their flow and edge images."""
+    """Warn of five levels that the user did not choose: in 0.13's settings, or in tvl1-opencv."""
     method = saved_value(path.stem, METHOD_KEYS[kind], "tvl1" if kind == "flow" else "raft")
-    if str(method).startswith("tvl1") and not saved_value(path.stem, "motion.flow.tvl1.num_scales"):
+    num_scales = saved_value(path.stem, "motion.flow.tvl1.num_scales")
+    deep = "auto" if method == "tvl1" else ALL_SCALES
+    if str(method).startswith("tvl1") and num_scales in (None, "auto") and num_scales != deep:
         log.warning(
             f"{path}: motion of over about 20 px gives wrong {kind}. To follow it and compute the "
-            f"images again, set presets.{path.stem}.motion.flow.tvl1.num_scales to {NUM_SCALES}; "
+            f"images again, set presets.{path.stem}.motion.flow.tvl1.num_scales to {deep}; "
             "to keep them without this warning, to 5"
         )
 
@@ -122,7 +122,7 @@ def _has_only_shallow_images(name: str) -> bool:
     folders = Path("results/images").glob(f"*/*/{name}")
     files = [folder.parents[1] / "settings.json" for folder in folders]
     stored = "".join(file.read_text("utf-8") for file in files if file.is_file())
-    return {*re.findall(r'"num_scales": (\d+)', stored)} == {"5"}
+    return {*re.findall(r'"num_scales": "?(\w+)', stored)} == {"5"}
 
 
 def _initial_settings(name: str, folder: Path, num_videos: int) -> Section:
@@ -133,7 +133,7 @@ def _initial_settings(name: str, folder: Path, num_videos: int) -> Section:
     # Finished results of release 0.13 include those of their empty shards.
     if not probed or len(probed) < num_shards:
         dataset["skip_empty_shards"] = True
-    flow = {} if _has_only_shallow_images(name) else {"tvl1": {"num_scales": NUM_SCALES}}
+    flow = {} if _has_only_shallow_images(name) else {"tvl1": {"num_scales": "auto"}}
     return {
         "datasets": {name: dataset},
         "presets": {

@@ -288,7 +288,7 @@ def _flow_effort(flow: Section) -> float:
     """
 
     def pixels(tvl1: Tvl1Parameters) -> float:
-        return tvl1.num_warps * sum(tvl1.scale_step ** (2 * n) for n in range(tvl1.num_scales))
+        return tvl1.num_warps * sum(tvl1.scale_step ** (2 * n) for n in range(tvl1.max_scales))
 
     if not flow["source"].startswith("tvl1"):
         return 1.0

@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterable, Iterator
 
 import cv2
 import numpy as np
-from msgspec.structs import astuple
+from msgspec.structs import astuple, replace
 
 from pipelines.io.arrays import GrayArray
 from pipelines.io.errors import check_one_of
-from pipelines.settings.motion import FlowConfig, RaftParameters, Tvl1Parameters
+from pipelines.settings.motion import OPENCV_SCALES, FlowConfig, RaftParameters, Tvl1Parameters
 from pipelines.video.decoding import FlowArray, FlowStream, FrameArray, grey, lagged
 
 MIN_DIS_PX = 32
@@ -70,6 +70,8 @@ def _pairwise(solve: Callable[[GrayArray, GrayArray], FlowArray]) -> FlowStream:
 
 def opencv_flow(previous: GrayArray, current: GrayArray, parameters: Tvl1Parameters) -> FlowArray:
     """Compute TV-L1 flow with OpenCV contrib, the reference for `pipelines.flow.tvl1`."""
+    if parameters.num_scales == "auto":
+        parameters = replace(parameters, num_scales=OPENCV_SCALES)
     # Tvl1Parameters follows OpenCV's argument order. The type stubs omit contrib classes.
     solver = cv2.optflow.DualTVL1OpticalFlow_create(  # type: ignore[attr-defined]
         *astuple(parameters), False

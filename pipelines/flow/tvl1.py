@@ -21,14 +21,13 @@ from pipelines.flow.median import median
 from pipelines.flow.tvl1_warp import padded_stack, warp
 from pipelines.io.arrays import FloatArray, GrayArray
 from pipelines.io.errors import ConfigError
-from pipelines.settings.motion import Tvl1Parameters
+from pipelines.settings.motion import OPENCV_SCALES, Tvl1Parameters
 from pipelines.video.decoding import FlowArray, lagged
 
 # Minimum side of a pyramid level, as in OpenCV.
 MIN_LEVEL_PX = 16
-# Deeper pyramids spread an object's flow over a plain background, so plain frames get at most
-# OpenCV's default. In those, this share of the pixels varies by under two grey levels.
-PLAIN_LEVELS, PLAIN_SHARE = 5, 0.75
+# Grey levels by which a pixel of a still background may change.
+NOISE = 2
 
 
 class PreparedFrame(NamedTuple):
@@ -62,12 +61,11 @@ class Tvl1Solver:
 
     def flow(self, previous: PreparedFrame, current: PreparedFrame) -> FlowArray:
         """Compute the flow ``(2, H, W)`` in px between two prepared frames."""
-        num_levels = len(self._levels)
-        if num_levels > PLAIN_LEVELS and _is_plain(previous.images[PLAIN_LEVELS - 1]):
-            num_levels = PLAIN_LEVELS
-        self._levels[num_levels - 1].flow[:] = 0
-        for number in reversed(range(num_levels)):
+        self._levels[-1].flow[:] = 0
+        for number in reversed(range(len(self._levels))):
             level = self._levels[number]
+            if number == OPENCV_SCALES - 1 and self._parameters.num_scales == "auto":
+                _reset_still_background(level.flow, previous.images[number], current.images[number])
             level.solve(previous.images[number], current.stacks[number])
             if number:
                 self._levels[number - 1].start_from(level, 1 / self._parameters.scale_step)
@@ -134,7 +132,7 @@ def level_sizes(size: tuple[int, int], parameters: Tvl1Parameters) -> list[tuple
     level is always included.
     """
     sizes = [size]
-    while len(sizes) < parameters.num_scales:
+    while len(sizes) < parameters.max_scales:
         height, width = (round(side * parameters.scale_step) for side in sizes[-1])
         if min(height, width) < MIN_LEVEL_PX:
             break
@@ -152,9 +150,14 @@ def check_supported(parameters: Tvl1Parameters) -> None:
         )
 
 
-def _is_plain(image: FloatArray) -> bool:
-    local_range = cv2.morphologyEx(image, cv2.MORPH_GRADIENT, np.ones((3, 3), np.uint8))
-    return bool(np.mean(local_range < 2) > PLAIN_SHARE)
+def _reset_still_background(flow: FlowArray, previous: FloatArray, current: FloatArray) -> None:
+    """Zero the flow of unchanged pixels if they are the majority, as with a still camera.
+
+    Coarse levels spread an animal's flow over a plain background, and finer ones can't correct it.
+    """
+    has_changed = (np.abs(current - previous) > NOISE).astype(np.uint8)
+    if has_changed.mean() < 0.5:
+        flow *= cv2.dilate(has_changed, np.ones((3, 3), np.uint8))
 
 
 def _allocate(length: int) -> FloatArray:

@@ -16,6 +16,9 @@ from pipelines.settings.values import (
 )
 
 BoundPx = Annotated[float, Meta(gt=0, le=511)]
+# OpenCV's five levels of TV-L1 lose motion of over about 20 px. A pyramid ends at 16 px, so 32
+# levels are as many as any frame allows.
+OPENCV_SCALES, ALL_SCALES = 5, 32
 
 
 class FlowMethod(NamedTuple):
@@ -41,7 +44,9 @@ class Tvl1Parameters(Config):
     tau: Positive = 0.25  # Time step of the dual update, at most 0.25 for convergence.
     lambda_: Positive = 0.15  # Weight of the data term; smaller is smoother.
     theta: Positive = 0.3  # Coupling between the data and regularisation terms.
-    num_scales: Count = 5  # Pyramid levels. `tvl1` gives a mostly plain frame at most five.
+    # Pyramid levels. With `auto`, `tvl1` has as many as the frames allow, but keeps a still
+    # camera's background still; `tvl1-opencv` has five.
+    num_scales: Count | Literal["auto"] = OPENCV_SCALES
     num_warps: Count = 5  # Warps per level.
     epsilon: Positive = 0.01  # Iterations stop when the mean change is below this.
     inner_iterations: Count = 30  # Dual updates between median filtering steps.
@@ -50,6 +55,10 @@ class Tvl1Parameters(Config):
     # Weight of the illumination term; non-zero values require tvl1-opencv.
     gamma: Annotated[float, Meta(ge=0)] = 0.0
     median_filtering: Literal[1, 3, 5] = 5  # Size of the median filter in px; 1 disables it.
+
+    @property
+    def max_scales(self) -> int:
+        return ALL_SCALES if self.num_scales == "auto" else self.num_scales
 
 
 class FlowConfig(Config):

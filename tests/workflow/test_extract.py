@@ -207,7 +207,7 @@ def test_new_settings_follow_fast_motion_and_older_ones_get_a_warning(
     assert "motion.flow.tvl1.num_scales" in caplog.text
 
 
-@pytest.mark.parametrize("num_scales", [5, 32])
+@pytest.mark.parametrize("num_scales", [5, "auto"])
 def test_deleted_settings_keep_the_pyramid_of_their_images(tmp_path, monkeypatch, num_scales):
     monkeypatch.chdir(tmp_path)
     Path("results/images/0123/flow_images/videos_extract").mkdir(parents=True)

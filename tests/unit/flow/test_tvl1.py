@@ -134,12 +134,15 @@ def test_only_the_illumination_term_is_refused():
 
 
 @pytest.mark.slow
-def test_a_deep_pyramid_leaves_a_plain_background_still():
-    frames = [np.full((128, 170), 220, np.uint8) for _ in range(2)]
-    for frame, x in zip(frames, (70, 78), strict=True):
-        cv2.circle(frame, (x, 60), 12, 50, -1)
+def test_auto_follows_a_fast_animal_and_leaves_a_plain_background_still():
+    frames = [np.full((256, 340), 220, np.uint8) for _ in range(2)]
+    for frame, x in zip(frames, (140, 152), strict=True):
+        cv2.circle(frame, (x, 120), 14, 50, -1)
 
-    (flow,) = fields(frames, Tvl1Parameters(num_scales=32))
+    (shallow,), (auto,), (deep,) = (
+        fields(frames, Tvl1Parameters(num_scales=num_scales)) for num_scales in (5, "auto", 32)
+    )
 
-    assert np.abs(flow[:, :20]).max() < 2
-    np.testing.assert_array_equal(flow, fields(frames, Tvl1Parameters())[0])
+    animal = frames[0] == 50
+    assert abs(auto[0][animal] - 12).mean() < 3 < abs(shallow[0][animal] - 12).mean()
+    assert abs(auto[:, :40]).max() < 1 < abs(deep[:, :40]).min(axis=(1, 2))[0]

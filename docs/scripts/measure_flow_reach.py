@@ -21,10 +21,9 @@ from pipelines.settings.motion import FlowConfig, MotionConfig, RaftParameters
 WORKFLOW = Path(__file__).parents[2] / "workflow"
 SCORES = Path(__file__).parents[1] / "scores/flow_reach.csv"
 SHIFTS_PX = (1, 2, 3, 4, 6, 8, 12, 16, 20, 24, 32, 40, 48, 64, 80)
-EXTRACTION = {
-    "base": "paper",
-    "frames": {"size": 256},
-    "motion": {"flow": {"tvl1": {"num_scales": "auto"}}, "edges": {"flow": "tvl1"}},
+EXTRACTIONS = {
+    "extraction": {"base": "paper", "frames": {"size": 256}, "motion": {"edges": {"flow": "tvl1"}}},
+    "extraction_auto": {"base": "extraction", "motion": {"flow": {"tvl1": {"num_scales": "auto"}}}},
 }
 
 
@@ -50,9 +49,9 @@ def reach_px(method: str, flow_json: bytes, height: int, width: int) -> int:
 
 
 def main() -> None:
-    presets = read_settings({"presets": {"extraction": EXTRACTION}}, WORKFLOW).presets
+    presets = read_settings({"presets": EXTRACTIONS}, WORKFLOW).presets
     lines = ["preset,flow_width,flow_reach,bound,edges,edges_width,edges_reach,frame_gap"]
-    for name in ("extraction", *sorted(path.stem for path in WORKFLOW.glob("presets/*.yaml"))):
+    for name in (*EXTRACTIONS, *sorted(path.stem for path in WORKFLOW.glob("presets/*.yaml"))):
         motion = msgspec.convert(presets[name]["motion"], MotionConfig)
         stored = presets[name]["frames"]["size"]
         sizes = [

@@ -149,9 +149,9 @@ def _extract_images(args: argparse.Namespace, videos: "Videos") -> None:
         out.claim(videos.files)
     settings = _save_settings(videos, changes)
     index = Path("results/artifacts", name, name, f"{kind}.parquet")
-    _make(index, [settings], videos, args)
     if args.kind != "frames":
         warn_of_shallow_pyramid(settings, args.kind)
+    _make(index, [settings], videos, args)
     if out:
         store = ImageStore(listed_files(index))
         try:

@@ -3,7 +3,6 @@
 import itertools
 import logging
 import math
-import re
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -100,29 +99,21 @@ def save_settings(
 
 
 def warn_of_shallow_pyramid(path: Path, kind: str) -> None:
-    """Warn of five levels that the user did not choose: in 0.13's settings, or in tvl1-opencv."""
+    """Warn of TV-L1's five levels, unless the user has chosen them."""
     method = saved_value(path.stem, METHOD_KEYS[kind], "tvl1" if kind == "flow" else "raft")
     num_scales = saved_value(path.stem, "motion.flow.tvl1.num_scales")
     deep = "auto" if method == "tvl1" else ALL_SCALES
     if str(method).startswith("tvl1") and num_scales in (None, "auto") and num_scales != deep:
         log.warning(
-            f"{path}: motion of over about 20 px gives wrong {kind}. To follow it and compute the "
-            f"images again, set presets.{path.stem}.motion.flow.tvl1.num_scales to {deep}; "
-            "to keep them without this warning, to 5"
+            f"Motion of over about 20 px between the compared frames gives wrong {kind}. For fast "
+            f"motion or a moving camera, set presets.{path.stem}.motion.flow.tvl1.num_scales to "
+            f"{deep} in {path} and run again; for the same images without this warning, to 5"
         )
 
 
 def _num_shards(num_videos: int) -> int:
     for_many = min(MAX_SHARDS, math.ceil(num_videos / VIDEOS_PER_SHARD))
     return max(FEW_SHARDS, min(num_videos, MAX_SINGLE_VIDEOS), for_many)
-
-
-def _has_only_shallow_images(name: str) -> bool:
-    """Legacy (0.13): its images stay valid after their settings file was deleted."""
-    folders = Path("results/images").glob(f"*/*/{name}")
-    files = [folder.parents[1] / "settings.json" for folder in folders]
-    stored = "".join(file.read_text("utf-8") for file in files if file.is_file())
-    return {*re.findall(r'"num_scales": "?(\w+)', stored)} == {"5"}
 
 
 def _initial_settings(name: str, folder: Path, num_videos: int) -> Section:
@@ -133,14 +124,13 @@ def _initial_settings(name: str, folder: Path, num_videos: int) -> Section:
     # Finished results of release 0.13 include those of their empty shards.
     if not probed or len(probed) < num_shards:
         dataset["skip_empty_shards"] = True
-    flow = {} if _has_only_shallow_images(name) else {"tvl1": {"num_scales": "auto"}}
     return {
         "datasets": {name: dataset},
         "presets": {
             name: {
                 "base": "paper",
                 "frames": {"target_fps": None, "max_frames": None},
-                "motion": {"flow": flow, "edges": {"flow": "tvl1"}},
+                "motion": {"edges": {"flow": "tvl1"}},
                 "trajectories": {"max_height_px": None},
             }
         },

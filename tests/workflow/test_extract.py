@@ -1,6 +1,5 @@
 """The commands of docs/extract.md, and the refusals before any flow or tracking."""
 
-import json
 import re
 import shlex
 import shutil
@@ -187,13 +186,17 @@ def test_namesakes_keep_their_own_settings(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-def test_new_settings_follow_fast_motion_and_older_ones_get_a_warning(
+def test_the_advice_of_the_warning_on_five_levels_follows_fast_motion(
     tmp_path, monkeypatch, caplog
 ):
     monkeypatch.chdir(tmp_path)
     path = save_settings("videos_extract", tmp_path, 1, {})
-    settings = yaml.safe_load(path.read_text())
-    config = msgspec.convert(settings["presets"][path.stem]["motion"].pop("flow"), FlowConfig)
+    warn_of_shallow_pyramid(path, "edges")
+    key, value = re.search(r"presets\.videos_extract\.(\S+) to (\w+)", caplog.text).groups()
+    caplog.clear()
+    save_settings("videos_extract", tmp_path, 1, {key: value})
+    preset = yaml.safe_load(path.read_text())["presets"][path.stem]
+    config = msgspec.convert(preset["motion"]["flow"], FlowConfig)
     noise = np.random.default_rng(0).integers(0, 256, (12, 17, 3), np.uint8)
     scene = cv2.resize(noise, (370, 256), interpolation=cv2.INTER_CUBIC)
 
@@ -202,22 +205,6 @@ def test_new_settings_follow_fast_motion_and_older_ones_get_a_warning(
     assert np.mean(abs(flow[0, :, :-40] - 30) > 1) < 0.05
     warn_of_shallow_pyramid(path, "edges")
     assert not caplog.text
-    path.write_text(yaml.safe_dump(settings))
-    warn_of_shallow_pyramid(path, "edges")
-    assert "motion.flow.tvl1.num_scales" in caplog.text
-
-
-@pytest.mark.parametrize("num_scales", [5, "auto"])
-def test_deleted_settings_keep_the_pyramid_of_their_images(tmp_path, monkeypatch, num_scales):
-    monkeypatch.chdir(tmp_path)
-    Path("results/images/0123/flow_images/videos_extract").mkdir(parents=True)
-    stored = {"settings": {"flow": {"tvl1": {"num_scales": num_scales}}}}
-    Path("results/images/0123/settings.json").write_text(json.dumps(stored))
-
-    path = save_settings("videos_extract", tmp_path, 1, {})
-
-    flow = yaml.safe_load(path.read_text())["presets"][path.stem]["motion"]["flow"]
-    assert msgspec.convert(flow, FlowConfig).tvl1.num_scales == num_scales
 
 
 def write_frames(folder, extension):

@@ -16,7 +16,7 @@ from pipelines.settings.values import (
 )
 
 BoundPx = Annotated[float, Meta(gt=0, le=511)]
-# OpenCV's five levels of TV-L1 lose motion of over about 20 px. A pyramid ends at 16 px, so 32
+# OpenCV's five levels of TV-L1 can lose motion of over 10 px. A pyramid ends at 16 px, so 32
 # levels are as many as any frame allows.
 OPENCV_SCALES, ALL_SCALES = 5, 32
 

@@ -105,9 +105,10 @@ def warn_of_shallow_pyramid(path: Path, kind: str) -> None:
     deep = "auto" if method == "tvl1" else ALL_SCALES
     if str(method).startswith("tvl1") and num_scales in (None, "auto") and num_scales != deep:
         log.warning(
-            f"Motion of over 10 px between the compared frames can give wrong {kind}. For fast "
-            f"motion or a moving camera, set presets.{path.stem}.motion.flow.tvl1.num_scales to "
-            f"{deep} in {path} and run again; for the same images without this warning, to 5"
+            "Motion of over 10 px between the compared frames, or less at sizes below 256 px, "
+            f"can give wrong {kind}. For fast motion or a moving camera, set "
+            f"presets.{path.stem}.motion.flow.tvl1.num_scales to {deep} in {path} and run again; "
+            "for the same images without this warning, to 5"
         )
 
 

@@ -2,10 +2,12 @@
 
 import errno
 import io
+import multiprocessing
 import resource
 import struct
 import zlib
 from collections.abc import Iterator
+from concurrent.futures import ProcessPoolExecutor
 from contextlib import contextmanager, suppress
 from fractions import Fraction
 from pathlib import Path
@@ -85,10 +87,8 @@ def test_a_failing_disk_is_not_the_videos_fault(
     read(path)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("spare_mb", [1, 4, 8])
-def test_a_lack_of_memory_is_not_the_videos_fault(tmp_path, make_video, spare_mb):
-    path = make_video(tmp_path / "x.avi", num_frames=3, size=(1080, 1920))
+def decode_with_little_memory(path: Path, spare_mb: int) -> None:
+    probe(path)  # PyAV imports some of its libraries when it opens its first file.
     num_pages = int(Path("/proc/self/statm").read_text().split()[0])
     held = []
     with limited(resource.RLIMIT_AS, num_pages * resource.getpagesize()):
@@ -96,9 +96,21 @@ def test_a_lack_of_memory_is_not_the_videos_fault(tmp_path, make_video, spare_mb
             while True:
                 held.append(bytearray(2**16))
         del held[: spare_mb * 2**4]
-        with pytest.raises(MachineError, match=r"x\.avi"), VideoReader(path, (64, 64)) as reader:
+        with VideoReader(path, (64, 64)) as reader:
             list(reader)
-        del held
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("spare_mb", [1, 4, 8])
+def test_a_lack_of_memory_is_not_the_videos_fault(tmp_path, make_video, spare_mb):
+    path = make_video(tmp_path / "x.avi", num_frames=3, size=(1080, 1920))
+
+    # In this process, garbage collection can free enough memory of earlier tests for the video.
+    with (
+        ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process,
+        pytest.raises(MachineError, match=r"x\.avi"),
+    ):
+        process.submit(decode_with_little_memory, path, spare_mb).result()
 
 
 # --- files that stand for others ------------------------------------------------------------------

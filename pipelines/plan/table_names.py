@@ -21,13 +21,14 @@ def build_latex_table(plan: Plan, target: str, table: str) -> Stage:
         name = recipe_title(plan, target, row.method) or _short_name(plan, row.method)
         variant = row.name.removeprefix(f"{row.method}_").replace("_", " ")
         if row.name != row.method:
-            is_own = table in plan.own_tables
             is_variant = methods.count(row.method) > 1 or row.name.startswith(f"{row.method}_")
+            repeats_method = row.name.lower().startswith((row.method, name.lower()))
+            names_backbone = _has_own_backbone(row) and not repeats_method
             if about.layout in BY_METHOD:
                 name = row.name
-            elif is_own and row.method == "random" and _has_own_backbone(row):
+            elif names_backbone and row.method == "random":
                 name = variant  # The user's code may load pretrained weights.
-            elif is_variant or (is_own and row.changes):
+            elif is_variant or names_backbone:
                 name = f"{name}, {variant}"
         names[key] = row.title or name
     baselines = {key: row.gain_over for key, row in rows.items() if row.gain_over}

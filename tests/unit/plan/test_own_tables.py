@@ -137,6 +137,21 @@ def test_latex_names_a_row_with_its_own_backbone_by_that(plan_with):
     assert names == {"timm": "timm", "gru": "MoSI, gru"}
 
 
+@pytest.mark.parametrize(
+    ("name", "method", "changes", "expected"),
+    [
+        ("scratch", "random", "evaluation.finetuning.dropout: 0.1", "Random initialisation"),
+        ("random_mc3", "random", "backbones.appearance: net.py:Net", "Random initialisation, mc3"),
+        ("MoSI", "mosi", "backbones.appearance: net.py:Net", "MoSI"),
+    ],
+)
+def test_other_rows_keep_their_methods_name_in_latex(plan_with, name, method, changes, expected):
+    row = f"{{name: {name}, method: {method}, changes: {{{changes}}}}}"
+    plan = plan_with({"mine": f"title: mine\nrows: [{row}]"})
+
+    assert build_latex_table(plan, "smoke", "mine").settings["names"] == {name: expected}
+
+
 @pytest.mark.slow
 def test_progress_lines_can_name_a_row(plan_with):
     plan = plan_with({"mine": TABLE})

@@ -7,7 +7,8 @@ SHELL := bash
 
 PYTHON ?= python3
 # TORCH=cpu installs PyTorch without CUDA. It is not detected, since a cluster's login node has no GPU.
-TORCH ?=
+# Other values from the environment are ignored, since people export PyTorch's version by that name.
+TORCH := $(filter cpu,$(TORCH))
 BIN := .venv/bin
 UV := $(BIN)/uv
 BIOME := npx --yes @biomejs/biome@2.6.12
@@ -24,7 +25,7 @@ export OMP_WAIT_POLICY := passive
 # Otherwise each job would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help setup demo check test test-fast test-slow test-release lint lint-types lint-rest lint-docs docs bench pins
+.PHONY: help setup demo check test test-rest test-fast test-slow test-release lint lint-types lint-rest lint-docs docs bench pins
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-14s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -71,8 +72,10 @@ demo: setup ## Table 5 and its report, from built-in synthetic clips
 
 # The linters run beside the tests, whose start and end leave a core idle.
 test: setup ## the code's lint and the fast tests, before each commit
-	@$(MAKE) --no-print-directory -j 3 test-fast lint-types lint-rest
+	@$(MAKE) --no-print-directory -j 3 test-rest lint-types
 	@echo 'The deselected slow tests, such as those on Slurm and a simulated GPU, run with: make test-slow'
+
+test-rest: test-fast lint-rest
 
 test-fast:
 	$(PYTEST) -m "not slow and not release"

@@ -29,7 +29,9 @@ def update(folder, torch_version, *options):
 pytestmark = [pytest.mark.skipif(not shutil.which("make"), reason="needs make"), pytest.mark.slow]
 
 
-def test_the_pinned_pytorch_is_updated(tmp_path):
+def test_the_pinned_pytorch_is_updated(tmp_path, monkeypatch):
+    monkeypatch.setenv("TORCH", "2.11.0")  # Set for another project.
+
     assert {"--clear", "sync"} <= update(tmp_path, "2.11.0")
 
 

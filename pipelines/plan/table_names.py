@@ -2,13 +2,12 @@
 
 import re
 
-from pipelines.io.code_files import is_reference
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage
 from pipelines.plan.table_rows import definition, named_rows
 from pipelines.plan.tables import recipe_title
 from pipelines.settings.methods import method_name
-from pipelines.tables.definition import BY_METHOD, RowDefinition
+from pipelines.tables.definition import BY_METHOD
 
 
 def build_latex_table(plan: Plan, target: str, table: str) -> Stage:
@@ -21,24 +20,15 @@ def build_latex_table(plan: Plan, target: str, table: str) -> Stage:
         name = recipe_title(plan, target, row.method) or _short_name(plan, row.method)
         variant = row.name.removeprefix(f"{row.method}_").replace("_", " ")
         if row.name != row.method:
-            is_variant = methods.count(row.method) > 1 or row.name.startswith(f"{row.method}_")
-            repeats_method = row.name.lower().startswith((row.method, name.lower()))
-            names_backbone = _has_own_backbone(row) and not repeats_method
             if about.layout in BY_METHOD:
                 name = row.name
-            elif names_backbone and row.method == "random":
-                name = variant  # The user's code may load pretrained weights.
-            elif is_variant or names_backbone:
+            elif methods.count(row.method) > 1 or row.name.startswith(f"{row.method}_"):
                 name = f"{name}, {variant}"
         names[key] = row.title or name
     baselines = {key: row.gain_over for key, row in rows.items() if row.gain_over}
     return Stage(
         {"title": about.title, "layout": about.layout, "names": names, "baselines": baselines}
     )
-
-
-def _has_own_backbone(row: RowDefinition) -> bool:
-    return is_reference(str(row.values.get("backbones.appearance", "")))
 
 
 def _short_name(plan: Plan, method: str) -> str:

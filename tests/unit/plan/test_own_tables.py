@@ -127,29 +127,14 @@ def test_rows_have_readable_and_distinct_names_in_latex(plan_with):
     assert all(len({*by_row.values()}) == len(by_row) for by_row in names.values())
 
 
-def test_latex_names_a_row_with_its_own_backbone_by_that(plan_with):
-    timm = "{name: timm, method: random, changes: {backbones.appearance: 'net.py:Net'}}"
-    gru = "{name: gru, method: mosi, changes: {backbones.appearance: 'net.py:Gru'}}"
-    plan = plan_with({"mine": f"title: mine\nrows: [{timm}, {gru}]"})
+def test_latex_names_a_row_with_its_own_backbone_by_its_title_or_method(plan_with):
+    own = "method: random, changes: {backbones.appearance: 'net.py:Net'}"
+    rows = f"[{{name: timm, title: ImageNet, {own}}}, {{name: probe, {own}}}]"
+    plan = plan_with({"mine": f"title: mine\nrows: {rows}"})
 
     names = build_latex_table(plan, "smoke", "mine").settings["names"]
 
-    assert names == {"timm": "timm", "gru": "MoSI, gru"}
-
-
-@pytest.mark.parametrize(
-    ("name", "method", "changes", "expected"),
-    [
-        ("scratch", "random", "evaluation.finetuning.dropout: 0.1", "Random initialisation"),
-        ("random_mc3", "random", "backbones.appearance: net.py:Net", "Random initialisation, mc3"),
-        ("MoSI", "mosi", "backbones.appearance: net.py:Net", "MoSI"),
-    ],
-)
-def test_other_rows_keep_their_methods_name_in_latex(plan_with, name, method, changes, expected):
-    row = f"{{name: {name}, method: {method}, changes: {{{changes}}}}}"
-    plan = plan_with({"mine": f"title: mine\nrows: [{row}]"})
-
-    assert build_latex_table(plan, "smoke", "mine").settings["names"] == {name: expected}
+    assert names == {"timm": "ImageNet", "probe": "Random initialisation, probe"}
 
 
 @pytest.mark.slow

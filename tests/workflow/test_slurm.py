@@ -20,7 +20,7 @@ from pipelines.settings.sections import merged
 from tests.simulated_cuda.machines import with_gpus
 from tests.workflow.conftest import once
 from tests.workflow.edited_projects import Table5
-from tests.workflow.slurm_cluster import obstacle, running_cluster, wait_until
+from tests.workflow.slurm_cluster import kill_jobs, obstacle, running_cluster, wait_until
 from tests.workflow.test_recordings import write_days
 from tests.workflow.workspace import REPOSITORY, TIMEOUT_SECONDS, Workspace, environment
 
@@ -201,6 +201,8 @@ def run_into_time_limits(work, cluster):
                 wait_until(lambda: CHECKPOINT_SAVED in log(), "a checkpoint", 300)
             cluster.suspend(node, FINETUNE)
             cluster.end_time(job)
+    # Without cgroups, a job's Snakemake outlives its time limit briefly, and holds the job lock.
+    kill_jobs(cluster.nodes)
     spread = run(work, model, "--retries", "0", "--config", "set=compute.num_nodes=2")
     assert spread.returncode == 0, spread.stdout
     return {"output": answer.result().stdout, "jobs": cluster.trainings(), "log": log()}

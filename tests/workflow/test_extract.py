@@ -50,7 +50,8 @@ def test_images_follow_their_videos(tmp_path, make_video):
 
     output = run_shown(tmp_path, "extract (?:flow|frames|edges) videos/ -o")
 
-    assert all(name in output for name in ("a/b.mp4", "b_proxy.mp4", "broken.mp4", "256 px"))
+    assert all(name in output for name in ("a/b.mp4", "b_proxy.mp4", "broken.mp4", "above 256"))
+    assert output.index("tvl1.num_scales") < output.index("flow_images.parquet")
     assert sorted((tmp_path / "videos").rglob("*")) == videos
     counts = [len([*tmp_path.glob(f"{name}/a/b/*.jpg")]) for name in ("out", "frames", "edges")]
     assert counts == [7 + 2 * 6, 7, 2]

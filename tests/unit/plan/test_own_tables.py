@@ -128,8 +128,8 @@ def test_rows_have_readable_and_distinct_names_in_latex(plan_with):
 
 
 def test_latex_names_a_row_with_its_own_backbone_by_its_title_or_method(plan_with):
-    own = "method: random, changes: {backbones.appearance: 'net.py:Net'}"
-    rows = f"[{{name: timm, title: ImageNet, {own}}}, {{name: probe, {own}}}]"
+    own_backbone = "method: random, changes: {backbones.appearance: 'net.py:Net'}"
+    rows = f"[{{name: timm, title: ImageNet, {own_backbone}}}, {{name: probe, {own_backbone}}}]"
     plan = plan_with({"mine": f"title: mine\nrows: {rows}"})
 
     names = build_latex_table(plan, "smoke", "mine").settings["names"]

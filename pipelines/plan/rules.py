@@ -159,7 +159,8 @@ class Rules:
         @stopping()
         def paths(wildcards: Wildcards) -> str | list[str]:
             values = dict(wildcards.items())
-            if any(name not in values for name in needed):
+            # `made_from` may also choose a single shard, as for the figure of one video.
+            if function or any(name not in values for name in needed):
                 values = self.stage(function, wildcards).made_from | values
             if not all(values.get(name) for name in needed):
                 return []

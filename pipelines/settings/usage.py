@@ -178,7 +178,7 @@ class Usage:
             ):
                 return sizes[0]
         if section == "motion.flow.tvl1" and section not in self.sections:
-            return "motion.flow.source" if preset["motion"]["flow"]["source"] == "raft" else ""
+            return "motion.flow.source"
         if key == "checkpoint" and at_path(preset, path) == "best":
             fraction = f"{section}.validation.fraction"
             fraction = fraction if is_known(preset, fraction) else "validation.fraction"
@@ -248,12 +248,18 @@ class Usage:
         if "edges" in recipe.get("reads", ()):
             yield "motion.edges"
             if edges["kind"] != "frame-difference":
-                yield FLOW_METHODS[edges["flow"]].section
+                yield from _flow_sections(edges["flow"])
         if recipe.get("prior") == "trajectories":
             yield from (*TRAJECTORIES, "clustering.vectors")
         if recipe.get("prior") == "image_teacher":
             yield "image_teacher"
         yield from self._initial_weights(recipe.get("init_from"))
 
-    def _flow(self) -> tuple[str, str]:
-        return "motion.flow", FLOW_METHODS[self._preset["motion"]["flow"]["source"]].section
+    def _flow(self) -> tuple[str, ...]:
+        return "motion.flow", *_flow_sections(self._preset["motion"]["flow"]["source"])
+
+
+def _flow_sections(method: str) -> Iterator[str]:
+    yield FLOW_METHODS[method].section
+    if method.startswith("tvl1"):
+        yield "motion.flow.tvl1"

@@ -10,6 +10,7 @@ from pipelines.plan.tables import build_table
 from pipelines.runner.show_settings import list_settings
 
 RAW_FLOW = {"motion.edges.kind": "raw-flow"}
+PYRAMID = {"motion.flow.tvl1.num_scales": "auto"}
 
 
 def ablate(make_plan, method, changes, **config):
@@ -55,6 +56,14 @@ def test_an_ignored_key_trains_no_second_network(make_plan, method, key, value):
         ("video_la", {"pretraining.video_la.options.kmeans.num_clusters": 6}, False),
         ("modist", RAW_FLOW | {"pretraining.modist.clips.standardise_flow": True}, True),
         ("modist", RAW_FLOW | {"pretraining.modist.clips.flow_scale_px": 2}, False),
+        ("motionfit", PYRAMID | {"motion.flow.source": "dis"}, True),
+        ("motionfit", PYRAMID | {"motion.flow.source": "raft"}, True),
+        ("motionfit", PYRAMID | {"motion.flow.source": "tvl1-opencv"}, False),
+        (
+            "modist",
+            PYRAMID | {"motion.flow.source": "dis", "motion.edges.flow": "tvl1-opencv"},
+            False,
+        ),
     ],
 )
 def test_only_a_key_without_effect_gets_a_notice(make_plan, method, changes, has_notice):

@@ -47,7 +47,7 @@ def network_stage(
         made_from[NORMALISATION] = normalisation
         section = settings if "clips" in settings else settings["recipe"]
         section["clips"] = section["clips"] | normalisation
-    if not _has_unhashed_results(plan):
+    if not has_unhashed_results(plan):
         unread = _unread(stage, _built_in_clips(plan, preset))
         if method:
             unread |= _ignored_ablations(plan, preset, stage, method)
@@ -104,6 +104,6 @@ def _merged_clips(folder: Path, presets: tuple[str, ...]) -> Section:
 
 
 @functools.cache
-def _has_unhashed_results(plan: Plan) -> bool:
+def has_unhashed_results(plan: Plan) -> bool:
     """Legacy (0.2): `runner.legacy` recognises such results only by all their settings."""
     return FORMER_NAMES.exists() or any(Path("results/data").glob("*/.provenance/*.json"))

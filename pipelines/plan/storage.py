@@ -22,7 +22,7 @@ def with_codec(plan: Plan, preset: str, plain: Stage) -> Stage:
     stages = {PLAIN_CODECS[key]: plain, COMPACT_CODECS[key]: _encoded(plain, COMPACT_CODECS[key])}
     if key == "frames":
         stages[H264_IF_LARGE] = _encoded(plain, H264_IF_LARGE)
-    in_use = [codec for codec, stage in stages.items() if stage.address() in _in_use(plan)]
+    in_use = [codec for codec, stage in stages.items() if stage.address() in hashes_in_use(plan)]
     if configured := plan.settings.storage[key]:
         if in_use and configured not in in_use:
             _warn_of_change(plan, key, in_use[0])
@@ -61,7 +61,7 @@ def _codecs_of_siblings(plan: Plan, stage: Stage) -> set[str]:
 @cache
 def _stored_motion(plan: Plan) -> list[Stage]:
     paths = Path("results/motion").glob(f"*/*/{SETTINGS}")
-    return [Stage.read(path) for path in paths if path.parent.name in _in_use(plan)]
+    return [Stage.read(path) for path in paths if path.parent.name in hashes_in_use(plan)]
 
 
 def codec_of(stage: Stage) -> str:
@@ -94,7 +94,7 @@ def codecs_behind(plan: Plan, stages: Sequence[Stage]) -> set[tuple[str, str]]:
 
 
 @cache
-def _in_use(plan: Plan) -> set[str]:
+def hashes_in_use(plan: Plan) -> set[str]:
     """Return the hashes of the stages that have results, and of their direct inputs.
 
     The inputs count because users delete shards once their networks are trained.

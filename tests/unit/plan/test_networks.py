@@ -1,10 +1,12 @@
 """Which trainings an edit repeats, and which stride published weights get."""
 
+import shutil
 from pathlib import Path
 
 import pytest
 
-from pipelines.plan import evaluation, networks, training
+from pipelines.plan import evaluation, flow, networks, training
+from pipelines.settings.motion import FLOW_METHODS
 
 METHODS = ("random", "appearance", "supervised", "vcop", "mers", "mars", "motionfit")
 
@@ -46,6 +48,29 @@ def test_results_that_were_hashed_with_an_unread_setting_are_kept(make_plan, mon
         plan.stages.save(address)
 
     assert addresses(make_plan(), changes) == stored != fresh
+
+
+def plan_frame_differences(make_plan, method):
+    edges = {"kind": "frame-difference"} | ({"flow": method} if method else {})
+    plan = make_plan(presets={"smoke": {"motion": {"edges": edges}}})
+    return plan, evaluation.finetune(plan, "smoke", "modist", "split1", 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("stored_method", [None, "dis"])
+def test_no_flow_method_repeats_frame_differences(make_plan, monkeypatch, stored_method):
+    """The stored row was hashed with its flow method, and its motion maps were deleted."""
+    with monkeypatch.context() as patch:
+        patch.setattr(flow, "has_unhashed_results", lambda _: True)
+        plan, stored = plan_frame_differences(make_plan, stored_method)
+    if stored_method:
+        plan.stages.save(stored)
+        (pretraining,) = Path("results/pretraining").iterdir()
+        (pretraining / "model.pt").touch()
+        shutil.rmtree("results/motion")
+
+    for method in None, *FLOW_METHODS:
+        assert plan_frame_differences(make_plan, method)[1] == stored
 
 
 @pytest.mark.parametrize("backbone", ["slow-r50", "modist-r50"])

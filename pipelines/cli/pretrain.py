@@ -46,13 +46,20 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
 
 def _pretrain(args: argparse.Namespace) -> None:
     from pipelines.cli.extract_inputs import find_videos
-    from pipelines.cli.pretrain_settings import CUT_ADVICE, for_few_videos, read_file
+    from pipelines.cli.pretrain_settings import SettingsFile
     from pipelines.runner.installation import check_commands
 
     check_folders(args.folder, args.labelled)
     check_commands(["pipelines.pretraining.method"])
     videos = find_videos([args.folder])
     _check_labelled(args.labelled)
+    with SettingsFile.locked():
+        _pretrain_on(videos, args)
+
+
+def _pretrain_on(videos: "Videos", args: argparse.Namespace) -> None:
+    from pipelines.cli.pretrain_settings import CUT_ADVICE, for_few_videos, read_file
+
     file = read_file(videos, args.method, args.labelled, args.preset)
     if args.method == "motionfit" and not file.is_scored:
         raise ConfigError(

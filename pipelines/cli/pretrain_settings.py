@@ -1,26 +1,22 @@
 """The settings file of `motion pretrain`, whose target, dataset and preset are named like it."""
 
 from pathlib import Path
-from typing import NamedTuple
 
-import yaml
-
+from pipelines.cli import settings_file
 from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.extract_settings import dataset_name
 from pipelines.cli.train import configured_folders, format_root
-from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError
 from pipelines.runner.offline import read_quietly
-from pipelines.settings.config_file import read_config_file
 from pipelines.settings.methods import PRETRAIN_SUFFIX
-from pipelines.settings.sections import Section, at_path, leaves, merged, nested
+from pipelines.settings.sections import Section, at_path, leaves, nested
 
 DEFAULT_PRESET = "laptop_pretraining"
 # An interval needs several seeds.
 SCORED_SEEDS = [0, 1, 2]
 HEADER = """\
-# Settings of `motion pretrain`, which keeps your values, but not your comments. Each run rewrites
-# the target's `leaderboard`, and any preset whose name ends in _few_videos. On a cluster:
+# Each run rewrites the target's `leaderboard`, any `files`, and any preset whose name ends in
+# _few_videos. On a cluster:
 # motion make results/{pool}_METHOD/model.pt --configfile {name}.yaml --workflow-profile slurm
 """
 # MoDist and Video LA tell videos apart, which a few long recordings make trivial.
@@ -40,13 +36,8 @@ CUT_ADVICE = (
 )
 
 
-class SettingsFile(NamedTuple):
-    name: str
-    values: Section
-
-    @property
-    def path(self) -> Path:
-        return Path(f"{self.name}.yaml")
+class SettingsFile(settings_file.SettingsFile):
+    command = "pretrain"
 
     @property
     def pool(self) -> str:
@@ -56,8 +47,8 @@ class SettingsFile(NamedTuple):
     def is_scored(self) -> bool:
         return f"{self.name}_labelled" in self.values["datasets"]
 
-    def changed(self, changes: Section) -> "SettingsFile":
-        return self._replace(values=merged(self.values, changes))
+    def advice(self) -> str:
+        return HEADER.format(name=self.name, pool=self.pool)
 
     def resolved(self) -> tuple[Section, Section]:
         """Return the target and its preset, with all defaults, or raise a ConfigError."""
@@ -65,17 +56,12 @@ class SettingsFile(NamedTuple):
         target = settings.targets[self.name]
         return target, settings.presets[target["preset"]]
 
-    def save(self) -> None:
-        if not self.path.exists() or read_config_file(self.path) != self.values:
-            text = yaml.safe_dump(self.values, allow_unicode=True, sort_keys=False)
-            write_text(self.path, HEADER.format(name=self.name, pool=self.pool) + text)
-
 
 def read_file(videos: Videos, method: str, labelled: Path | None, preset: str) -> SettingsFile:
     """Return a folder's saved or new settings with these options, before `for_few_videos`."""
     name = dataset_name(videos.root, videos.is_listed, PRETRAIN_SUFFIX)
     path = Path(f"{name}.yaml")
-    values = read_config_file(path) if path.exists() else _initial_settings(name, videos.root)
+    values = SettingsFile.read(name).values or _initial_settings(name, videos.root)
     few = (values.get("presets") or {}).pop(f"{name}_few_videos", None)
     rewritten = {"base", *(key for limits in VIDEOS_PER_UNIT.values() for key in limits)}
     if edits := [key for key, _ in leaves(few or {}) if key not in rewritten]:
@@ -127,7 +113,7 @@ def _with_labels(file: SettingsFile, folder: Path) -> SettingsFile:
     target = {"dataset": dataset, "source": [view], "splits": ["split1"]}
     target["seeds"] = file.values.get("targets", {}).get(name, {}).get("seeds", SCORED_SEEDS)
     datasets = file.values["datasets"] | {dataset: options}
-    return file._replace(values=file.values | {"datasets": datasets}).changed(
+    return SettingsFile(name, file.values | {"datasets": datasets}).changed(
         {"views": {view: {"dataset": name, "exclude_tests_of": name}}, "targets": {name: target}}
     )
 

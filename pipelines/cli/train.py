@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pipelines.cli.arguments import add_independent, add_machine_options, add_tiers
-from pipelines.io.atomic import write_bytes
+from pipelines.cli.settings_file import SettingsFile
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.provenance import project_folder
 from pipelines.io.system import is_reserved
@@ -25,9 +25,16 @@ if TYPE_CHECKING:
 POOL = "_unlabelled"
 MODEL_FILES = ("config.json", "model.safetensors")
 HEADER = """\
-# Settings of `motion train`, which keeps your edits. For other results and options:
+# For other results and options:
 # motion make results/{name}.html --configfile {name}.yaml
 """
+
+
+class _TrainFile(SettingsFile):
+    command = "train"
+
+    def advice(self) -> str:
+        return HEADER.format(name=self.name)
 
 
 def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
@@ -75,19 +82,21 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
 
 
 def _train(args: argparse.Namespace) -> None:
-    _, options = write_settings(
-        args.clips,
-        args.unlabelled,
-        args.name,
-        args.student,
-        args.network,
-        args.tiers,
-        args.independent,
-        args.folds,
-    )
-    options += ["--cores", str(num_processors())] if args.cores else []
-    options += launch.RETRAIN if args.force else []
-    launch.run_here(options)
+    check_folders(args.clips, args.unlabelled)  # before any waiting
+    with SettingsFile.locked():
+        _, options = write_settings(
+            args.clips,
+            args.unlabelled,
+            args.name,
+            args.student,
+            args.network,
+            args.tiers,
+            args.independent,
+            args.folds,
+        )
+        options += ["--cores", str(num_processors())] if args.cores else []
+        options += launch.RETRAIN if args.force else []
+        launch.run_here(options)
 
 
 def train(
@@ -129,17 +138,13 @@ def train(
         {'kick': 0.93, 'punch': 0.07}
     """
     tiers = [tiers] if isinstance(tiers, str) else tiers
-    name, options = write_settings(
-        Path(clips),
-        Path(unlabelled) if unlabelled else None,
-        name,
-        student,
-        network,
-        tiers,
-        independent,
-        folds,
-    )
-    _run(launch.command(options))
+    pool = Path(unlabelled) if unlabelled else None
+    check_folders(Path(clips), pool)
+    with SettingsFile.locked():
+        name, options = write_settings(
+            Path(clips), pool, name, student, network, tiers, independent, folds
+        )
+        _run(launch.command(options))
     from pipelines.labs.inference.model_folder import load_model
 
     return load_model(f"results/{name}_model")
@@ -222,8 +227,7 @@ def write_settings(
     if is_device or any(name in section for section in built_in.values()):
         name = f"my_{name}"
     path = Path(f"{name}.yaml")
-    written = _read_settings(path, name, clips)
-    settings = written or _initial_settings(name, format_root(clips))
+    settings = _read_settings(path, name, clips) or _initial_settings(name, format_root(clips))
     if tiers:
         settings = merged(settings, {"datasets": {name: {"tiers": [*tiers]}}})
     if unlabelled or student or network or tiers:
@@ -247,10 +251,7 @@ def write_settings(
         settings = merged(settings, {"targets": {name: {"network": True}}})
         check_commands(["pipelines.labs.events.train_network"])
     settings = merged(settings, offline_overrides(settings, name, f"in {path}"))
-    if settings != written:
-        # Block style, so that users can append keys.
-        text = yaml.safe_dump(settings, allow_unicode=True, sort_keys=False)
-        write_bytes(path, (HEADER.format(name=name) + text).encode())
+    _TrainFile(name, settings).save()
     pages = [name, f"{name}_label_next"] if len(source) > 1 else [name]
     files = [*(f"results/{page}.html" for page in pages), *_model_files(name, settings)]
     return name, [*files, "--configfile", str(path)]
@@ -328,14 +329,7 @@ def _read_settings(path: Path, name: str, clips: Path) -> Section:
     """
     if not path.exists():
         return {}
-    import yaml
-
-    from pipelines.settings.config_file import check_config_file
-
-    check_config_file(path)
-    # A section whose entries are all commented out loads as None.
-    loaded = yaml.safe_load(path.read_bytes()) or {}
-    written = {key: section for key, section in loaded.items() if section is not None}
+    written = SettingsFile.read(name).values
     try:
         written.get("targets", {}).get(name, {}).get("source")
         written_root = str(written["datasets"][name]["root"])

@@ -11,15 +11,15 @@ import platform
 import shutil
 import tempfile
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO
 
 import psutil
 
 from pipelines.io import memory_budget
-from pipelines.io.atomic import remove_partial_files
+from pipelines.io.atomic import open_to_append, remove_partial_files
 from pipelines.io.errors import MachineError, PipelineError
 from pipelines.io.provenance import is_installed
 from pipelines.io.system import kill_command, lock
@@ -120,13 +120,39 @@ def hold_for_run(is_output: Callable[[str], object] | None = None) -> IO[str]:
             _remove_own_locks(is_output)
         remove_partial_files(Path("results"))
         remove_partial_files(Path("scratch"))
+    _name_holder(handle)
+    return handle
+
+
+def check_no_run() -> None:
+    """Raise the PipelineError with which `hold_for_run` would refuse a run."""
+    with suppress(OSError), _opened(RUN) as run, _opened(JOBS) as jobs:
+        _lock_out_others(run, jobs)
+
+
+@contextmanager
+def take_turn(path: Path) -> Iterator[None]:
+    """Wait for a lock file and hold it, also in a program that replaces this process."""
+    with open_to_append(path) as handle:
+        with suppress(OSError):  # A drive without locks, of which `hold_for_run` warns.
+            try:
+                lock(handle)
+            except BlockingIOError:
+                handle.seek(0)
+                log.warning(f"Waiting for another command: {handle.read()}")
+                lock(handle, wait=True)
+        os.set_inheritable(handle.fileno(), True)
+        _name_holder(handle)
+        yield
+
+
+def _name_holder(handle: IO[str]) -> None:
     handle.truncate(0)
     handle.write(
         f"process {os.getpid()} on {platform.node()}, since {time.strftime('%H:%M on %d %B')}. "
         f"Wait for it, or stop it there with: {kill_command(os.getpid())}"
     )
     handle.flush()
-    return handle
 
 
 def _lock_out_others(run: IO[str], jobs: IO[str]) -> None:

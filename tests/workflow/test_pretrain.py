@@ -119,4 +119,4 @@ def test_a_refusal_saves_nothing(folder, options, cause):
     with pytest.raises(ConfigError, match=cause):
         main(build_parser().parse_args(["pretrain", "videos", *options.split()]))
 
-    assert [path.name for path in folder.iterdir()] == ["videos"]
+    assert {path.name for path in folder.iterdir()} == {"videos", ".snakemake"}  # its locks

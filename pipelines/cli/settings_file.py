@@ -1,0 +1,64 @@
+"""The settings file `NAME.yaml` that `motion train`, `extract` and `pretrain` write."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import ClassVar, Self
+
+from pipelines.io.atomic import write_text
+from pipelines.settings.sections import Section, merged
+
+LOCK = Path(".snakemake/settings.lock")
+HEADER = """\
+# Settings of `motion {command}`. It keeps your values, unless an option replaces them.
+# Whenever it changes a value, it writes this file again without your comments.
+"""
+
+
+@dataclass(frozen=True)
+class SettingsFile:
+    """A file's values. Hold `locked` from reading them until the workflow has used them."""
+
+    name: str
+    values: Section
+    command: ClassVar[str]
+
+    @staticmethod
+    @contextmanager
+    def locked() -> Iterator[None]:
+        """Wait for the other commands that write settings, and refuse if another run is active."""
+        from pipelines.runner.machine import check_no_run, take_turn
+
+        with take_turn(LOCK):
+            check_no_run()
+            yield
+
+    @classmethod
+    def read(cls, name: str) -> Self:
+        """Return the saved values, which are empty if there is no such file."""
+        from pipelines.settings.config_file import read_config_file
+
+        path = cls(name, {}).path
+        saved = read_config_file(path) if path.exists() else {}
+        # A section whose entries are all commented out loads as None.
+        return cls(name, {key: value for key, value in saved.items() if value is not None})
+
+    @property
+    def path(self) -> Path:
+        return Path(f"{self.name}.yaml")
+
+    def advice(self) -> str:
+        """Return the header's further lines."""
+        raise NotImplementedError
+
+    def changed(self, changes: Section) -> Self:
+        return replace(self, values=merged(self.values, changes))
+
+    def save(self) -> None:
+        import yaml
+
+        if self.values != self.read(self.name).values:
+            # Block style, so that users can append keys.
+            text = yaml.safe_dump(self.values, allow_unicode=True, sort_keys=False)
+            write_text(self.path, HEADER.format(command=self.command) + self.advice() + text)

@@ -23,6 +23,7 @@ from pipelines.video.probed_files import (
     read_problems,
     write_problems,
 )
+from pipelines.video.segments import frames_of
 
 STAGE = "build_manifest"
 NUM_EXAMPLES = 5  # examples shown in the report for each kind of problem
@@ -180,7 +181,8 @@ def find_duplicates(videos: Iterable[ProbedVideo]) -> Duplicates:
     """
     by_checksum: dict[str, list[ProbedVideo]] = defaultdict(list)
     for video in sorted(videos, key=lambda video: video.video_id):
-        by_checksum[video.checksum].append(video)
+        if frames_of(video.video_id).start == 0:  # Segments have their recording's checksum.
+            by_checksum[video.checksum].append(video)
     duplicates: list[tuple[Problem, Sequence[str]]] = []
     for copies in by_checksum.values():
         roles: dict[str, set[str]] = defaultdict(set)

@@ -15,6 +15,7 @@ from pipelines.data.class_subsets import select_classes
 from pipelines.data.download_sources import download_command, unfinished_marker
 from pipelines.data.listing import ActionBox, Adapter, Listing
 from pipelines.data.listing_cache import cached_listing
+from pipelines.data.long_recordings import in_segments
 from pipelines.data.manifest import Video
 from pipelines.data.own import csv_adapter, folder_adapter
 from pipelines.io.errors import ConfigError, DatasetError, check_one_of, listed
@@ -22,7 +23,7 @@ from pipelines.labs.annotations.answers import ANSWERS
 from pipelines.labs.tracks.track_files import recordings_below
 from pipelines.labs.tracks.unused_files import track_files_below
 from pipelines.settings.checks import converted
-from pipelines.settings.datasets import DATASETS, CsvOptions, DatasetOptions
+from pipelines.settings.datasets import DATASETS, CsvOptions, DatasetOptions, FolderOptions
 from pipelines.video.frame_folders import DEFAULT_FPS, RATE_FILE, RATE_LEVELS, rate_file
 from pipelines.video.pause_setting import PAUSES_FILE
 from pipelines.video.video_files import describe_ignored_files, find_video_files
@@ -46,7 +47,10 @@ CACHED_ADAPTERS = ("ucf101", "hmdb51", "kinetics", "ssv2", "folder", "images")
 def options_of(name: str, stanza: Mapping[str, Any]) -> tuple[Adapter, DatasetOptions]:
     adapter = str(stanza.get("adapter"))
     check_one_of(f"datasets.{name}.adapter", adapter, ADAPTERS)
-    return ADAPTERS[adapter], converted(stanza, DATASETS[adapter], f"datasets.{name}")
+    options = converted(stanza, DATASETS[adapter], f"datasets.{name}")
+    if isinstance(options, FolderOptions) and options.photos:
+        return folder_adapter.PHOTO_ADAPTER, options
+    return ADAPTERS[adapter], options
 
 
 def split_names(name: str, stanza: Mapping[str, Any]) -> tuple[str, ...]:
@@ -79,6 +83,8 @@ def list_videos(name: str, stanza: Mapping[str, Any], use_cache: bool = False) -
         [Video(f"{name}/{v.video_id}", v.path, v.label, v.group, v.roles) for v in part]
         for part in (listing.videos, listing.omitted)
     )
+    if isinstance(options, FolderOptions) and options.segment_seconds and not options.photos:
+        videos = in_segments(name, options.root, videos, options.segment_seconds)
     problems = [replace(row, video_id=f"{name}/{row.video_id}") for row in listing.problems]
     return replace(listing, videos=videos, problems=problems, omitted=omitted)
 
@@ -115,7 +121,7 @@ def remark_on_other_files(name: str, stanza: Mapping[str, Any]) -> str:
     """Return a message about ignored files in a user's dataset, or "" if there are none."""
     adapter, options = options_of(name, stanza)
     root = Path(options.root)
-    if adapter not in (csv_adapter.ADAPTER, folder_adapter.ADAPTER) or root.resolve() in [
+    if not isinstance(options, CsvOptions | FolderOptions) or root.resolve() in [
         Path.cwd(),
         *Path.cwd().parents,
     ]:
@@ -212,6 +218,8 @@ def _missing(adapter: Adapter, options: DatasetOptions) -> list[str]:
     except PermissionError as error:
         return [f"{error.filename} (permission denied: a parent folder is not accessible)"]
     if getattr(options, "files", None):  # They may be frames that the search below ignores.
+        return absent
+    if adapter is folder_adapter.ADAPTER and folder_adapter.is_one_video(root):
         return absent
     if adapter.has_videos_below_root and next(find_video_files(root, adapter.medium), None) is None:
         left_out = describe_ignored_files(root, adapter.medium)

@@ -19,6 +19,7 @@ from pipelines.video.probed_files import ProbedFile
 # Re-exported for user code written for version 0.1.
 from pipelines.video.probed_files import read_probed as read_probed
 from pipelines.video.probed_files import read_problems as read_problems
+from pipelines.video.segments import recording_id
 
 ROLES = ("train", "test", "unlabelled")
 
@@ -72,8 +73,11 @@ def with_real_paths(text: str, videos: Iterable[ProbedVideo]) -> str:
 
 
 def shard_of(video_id: str, num_shards: int) -> int:
-    """Return a video's shard: the first 8 bytes of its id's SHA-256 modulo `num_shards`."""
-    digest = hashlib.sha256(video_id.encode()).digest()
+    """Return a video's shard: the first 8 bytes of its id's SHA-256 modulo `num_shards`.
+
+    A segment is in the shard of its recording, so that one job reads that file.
+    """
+    digest = hashlib.sha256(recording_id(video_id).encode()).digest()
     return int.from_bytes(digest[:8], "big") % num_shards
 
 

@@ -18,9 +18,10 @@ from pipelines.io.command import run
 from pipelines.io.errors import ConfigError, UnreadableVideoError
 from pipelines.settings.motion import EdgeParameters, FlowConfig, RaftParameters, Tvl1Parameters
 from pipelines.settings.storage import MotionCodec
-from pipelines.video.decoding import FlowStream, FrameArray, VideoReader
+from pipelines.video.decoding import FlowStream, FrameArray
 from pipelines.video.frame_store import FrameStore
-from pipelines.video.probed_files import read_probed
+from pipelines.video.probed_files import ProbedFile, read_probed
+from pipelines.video.segment_reader import open_probed
 from pipelines.video.shards import ShardArguments, write_shard
 
 # Context manager that yields a video's frame rate and frames.
@@ -73,17 +74,16 @@ def _sources(args: ExtractEdges) -> tuple[dict[str, Source], tuple[int, int]]:
     if args.videos is None or args.root is None:
         raise ConfigError(f"motion.edges.size is {size}: pass --videos and --root")
     by_video: dict[str, Source] = {
-        video.video_id: _decoded(args.root / video.path, args, size)
-        for video in read_probed(args.videos)
+        video.video_id: _decoded(args.root, video, args, size) for video in read_probed(args.videos)
     }
     return by_video, (0, 0) if isinstance(size, int) else size
 
 
 @contextmanager
 def _decoded(
-    path: Path, args: ExtractEdges, size: int | tuple[int, int]
+    root: Path, video: ProbedFile, args: ExtractEdges, size: int | tuple[int, int]
 ) -> Iterator[tuple[float, Iterator[FrameArray]]]:
-    with VideoReader(path, size, args.target_fps, args.max_frames) as reader:
+    with open_probed(root, video, size, args.target_fps, args.max_frames) as reader:
         yield reader.fps, iter(reader)
 
 

@@ -21,9 +21,9 @@ from pipelines.io.progress import Progress
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.motion import FlowConfig, RaftParameters
 from pipelines.settings.storage import MotionCodec
-from pipelines.video.decoding import FlowArray, FrameArray, open_video
+from pipelines.video.decoding import FlowArray, FrameArray
 from pipelines.video.frame_store import FrameStore
-from pipelines.video.probed_files import read_probed
+from pipelines.video.probed_files import ProbedFile, read_probed
 from pipelines.video.ragged_store import (
     PacketWriter,
     ShardLayout,
@@ -31,6 +31,7 @@ from pipelines.video.ragged_store import (
     ShardWriter,
     checked_rows,
 )
+from pipelines.video.segment_reader import open_stored_frames
 
 QuantisedArray = NDArray[np.int16]
 
@@ -241,13 +242,13 @@ def _frames_by_video(args: ExtractFlow, store: FrameStore) -> dict[str, Iterator
         return {video_id: stored_frames(store, video_id) for video_id in store.num_frames}
     if args.videos is None or args.root is None:
         raise ConfigError("decoding is set: pass --videos and --root")
-    paths = {video.video_id: args.root / video.path for video in read_probed(args.videos)}
-    return {video_id: _decoded(paths[video_id], args.decoding) for video_id in store.num_frames}
+    videos = {video.video_id: video for video in read_probed(args.videos)}
+    return {key: _decoded(args.root, videos[key], args.decoding) for key in store.num_frames}
 
 
-def _decoded(path: Path, config: FramesConfig) -> Iterator[FrameArray]:
-    check_still_there(path)
-    with open_video(path, config, min_frames=1) as reader:
+def _decoded(root: Path, video: ProbedFile, config: FramesConfig) -> Iterator[FrameArray]:
+    check_still_there(root / video.path)
+    with open_stored_frames(root, video, config, min_frames=1) as reader:
         yield from reader
 
 

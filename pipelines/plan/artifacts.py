@@ -89,6 +89,7 @@ def index_artifact(plan: Plan, owner: str, dataset: str, artifact: str) -> Stage
             )
     shards = plan.datasets.shards_with_jobs(dataset)
     if kind in IMAGES:
+        video.check_whole_videos(plan, dataset)
         shards = [shard for shard in shards if share_of_shard(plan, dataset, shard)]
     if kind in OF_TARGETS:
         folder = _folder_of_teacher(plan, place, owner, dataset, kind)

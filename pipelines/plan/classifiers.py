@@ -18,7 +18,7 @@ from pipelines.plan.evaluation import FOLDER
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage, addressed, label_version
 from pipelines.plan.trajectories import vectors_of
-from pipelines.plan.video import decode_frames
+from pipelines.plan.video import check_whole_videos, decode_frames
 from pipelines.settings.methods import ENCODER_ROWS, LEARN_UNLABELLED, LOOKS_ROWS, STUDENT
 from pipelines.settings.sections import Section
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT, MOTION_HEIGHT, LooksPrecision
@@ -29,6 +29,7 @@ MOST_MATCHED = 1500
 
 
 def describe_looks(plan: Plan, labelled: str, dataset: str, shard: str) -> Stage:
+    check_whole_videos(plan, dataset)
     ids = plan.datasets.described_videos(dataset)[labelled][int(shard[:4])]
     return Stage({"ids": ids, "root": plan.root(dataset)})
 
@@ -64,6 +65,7 @@ def looks_precision(plan: Plan, encoder: str) -> LooksPrecision:
 
 
 def encode_videos(plan: Plan, encoder: str, dataset: str) -> Stage:
+    check_whole_videos(plan, dataset)
     for target in plan.settings.targets.values():
         name, shown = target["encoder"], EncoderInput.of(target)
         if name and folder_name(name, shown) == encoder:

@@ -49,6 +49,7 @@ from pipelines.plan.stage import (
     scratch_file,
 )
 from pipelines.plan.timed_pairs import with_timed_pairs
+from pipelines.plan.video import check_whole_videos
 from pipelines.settings.sections import Section
 from pipelines.video.pause_setting import PAUSES_FILE
 from pipelines.video.tracker_names import is_track_file
@@ -361,6 +362,7 @@ def join_events(plan: Plan, target: str, dataset: str) -> Stage:
 
     if dataset not in plan.settings.datasets:
         raise ConfigError(f"dataset: {not_among(dataset, plan.settings.datasets)}")
+    check_whole_videos(plan, dataset)
     crop_mode, steps = crop_mode_of(_annotated(plan, target)[0]), _model_steps(plan, target)
     root = Path(plan.root(dataset))
     if steps.uses_video:

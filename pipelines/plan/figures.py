@@ -16,6 +16,7 @@ from pipelines.plan.pretraining import pretrained, recipe_of
 from pipelines.plan.runs import check_target, declared, runs, unavailable
 from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.plan.table_rows import definition, find_row, row_config, row_target
+from pipelines.plan.video import check_whole_videos
 from pipelines.settings.methods import ROWS_WITHOUT_NETWORK
 from pipelines.settings.sections import Section, as_given
 
@@ -24,6 +25,7 @@ MAX_CLUSTERS = 400
 
 
 def draw_motion(plan: Plan, preset: str, dataset: str, video: str) -> Stage:
+    check_whole_videos(plan, dataset)
     video_id, shards = f"{dataset}/{video}", plan.datasets.shards(dataset)
     settings = plan.setting(preset, "trajectories") | plan.sections(
         preset, "figures.motion", "frames", "motion.flow", "motion.raft", "motion.edges"

@@ -13,6 +13,7 @@ from pipelines.plan.events import has_recordings, unit_settings
 from pipelines.plan.plan import Plan
 from pipelines.plan.runs import batched_runs, compared, declared, final_run, learned, runs
 from pipelines.plan.stage import Stage, new_input
+from pipelines.plan.video import check_whole_videos
 from pipelines.settings.methods import (
     ENCODER_ROWS,
     LEARN_UNLABELLED,
@@ -97,6 +98,7 @@ def gpus_for_model(plan: Plan, target: str) -> int:
 
 def predict_videos(plan: Plan, target: str, dataset: str, shard: str) -> Stage:
     """Predict one shard, from stored features where they exist."""
+    check_whole_videos(plan, dataset)
     stored: Section = {}
     methods = {row["method"] for row in compared(plan, target)}
     if plan.settings.targets[target]["encoder"] and _best_method(plan, target) in ENCODER_ROWS:

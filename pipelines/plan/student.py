@@ -8,6 +8,7 @@ from pipelines.plan.plan import Plan
 from pipelines.plan.pretraining import fetch_image_network
 from pipelines.plan.stage import Stage, addressed, scratch_file
 from pipelines.plan.timed_pairs import with_timed_pairs
+from pipelines.plan.video import check_whole_videos
 from pipelines.settings.methods import STUDENT
 
 INPUTS = "results/student/inputs"
@@ -20,6 +21,7 @@ def extract_student_inputs(plan: Plan, preset: str, dataset: str) -> Stage:
         network = fetch_image_network(plan, preset)
         return Stage(settings, "extract_student_inputs", image_network=network)
 
+    check_whole_videos(plan, dataset)
     return with_timed_pairs(plan, preset, stage_of, f"{INPUTS}/{{stage}}/{dataset}/motion/*.h5")
 
 

@@ -1,16 +1,35 @@
 """Settings for `rules/video.smk`."""
 
+from functools import cache
+
+from pipelines.data.catalog import options_of
+from pipelines.io.errors import ConfigError
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage, addressed
 from pipelines.plan.storage import codec_for, with_codec
+from pipelines.video.segments import MARKER
 
 
 def probe_videos(plan: Plan, dataset: str, shard: str) -> Stage:
     """Probe a shard. Its file list has no labels or splits, so editing those decodes nothing."""
     plan.datasets.check_shard(dataset, shard)
     files = plan.datasets.lists(dataset).files[int(shard[:4])]
-    least = plan.datasets.adapter(dataset).medium.min_frames
+    least = options_of(dataset, plan.settings.datasets[dataset])[0].medium.min_frames
     return Stage({"min_frames": least, "root": plan.root(dataset), "files": files, "shard": shard})
+
+
+def check_whole_videos(plan: Plan, dataset: str) -> None:
+    """Refuse a dataset with segments for a job that reads whole files."""
+    if plan.settings.datasets[dataset].get("segment_seconds") and _has_segments(plan, dataset):
+        raise ConfigError(
+            f"datasets.{dataset}.segment_seconds: only the papers' trainings read segments, but "
+            "this result needs whole videos; use a dataset with the same root and without that key"
+        )
+
+
+@cache
+def _has_segments(plan: Plan, dataset: str) -> bool:
+    return any(MARKER in video.video_id for video in plan.datasets.videos(dataset).videos)
 
 
 @addressed("results/frames")

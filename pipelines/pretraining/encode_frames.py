@@ -21,7 +21,6 @@ from pipelines.models.image_network import ImageNetwork
 from pipelines.models.memory import forward_in_parts
 from pipelines.settings.clips import FramesConfig
 from pipelines.training.clip_sources import cache_mb
-from pipelines.video.decoding import open_video
 from pipelines.video.probed_files import (
     ProbedFile,
     Problem,
@@ -30,6 +29,7 @@ from pipelines.video.probed_files import (
     write_problems,
 )
 from pipelines.video.ragged_store import RowCache
+from pipelines.video.segment_reader import open_stored_frames
 from pipelines.video.shards import VideoArguments, each_usable
 
 BATCH_SIZE = 16
@@ -48,7 +48,7 @@ def main(args: EncodeFrames) -> None:
     @torch.inference_mode()
     def encode(video: ProbedFile) -> VideoFeatures:
         batches = []
-        with open_video(args.root / video.path, args.frames, min_frames=1) as reader:
+        with open_stored_frames(args.root, video, args.frames, min_frames=1) as reader:
             for frames in in_chunks(islice(reader, 0, None, args.frame_step), BATCH_SIZE):
                 images = torch.from_numpy(np.stack(frames)).permute(0, 3, 1, 2)
                 crops = center_crop(images, min(images.shape[2:]))

@@ -8,7 +8,7 @@ from typing import Annotated, Literal, NamedTuple, get_args
 from msgspec import Meta
 
 from pipelines.io.errors import ConfigError
-from pipelines.settings.values import Config, Count, Former, Share, SplitName
+from pipelines.settings.values import Config, Count, Former, Positive, Share, SplitName
 
 Number = Annotated[int, Meta(ge=0)]
 EvenPx = Annotated[int, Meta(ge=16, multiple_of=2)]
@@ -127,6 +127,11 @@ class FolderOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="fold
     files: Annotated[tuple[str, ...] | None, Former(None)] = None
     # Start no jobs for the shards without a video. `motion extract` sets this for a new folder.
     skip_empty_shards: Annotated[bool, Former(False)] = False
+    # For pretraining: a video of at least twice this length counts as one video per segment of this
+    # length, or of 100 frames if that is longer. No file is cut. Null divides nothing.
+    segment_seconds: Annotated[Positive | None, Former(None)] = None
+    # Use the folder's images as photos, for MoSI. Otherwise, numbered images are a video's frames.
+    photos: Annotated[bool, Former(False)] = False
 
 
 class PublicOptions(DatasetOptions, kw_only=True):

@@ -8,9 +8,10 @@ from pipelines.io.errors import UnreadableVideoError, check_still_there
 from pipelines.io.file_identity import file_digest
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.storage import FrameCodec
-from pipelines.video.decoding import TimedFrame, VideoReader, open_video
+from pipelines.video.decoding import TimedFrame, VideoReader
 from pipelines.video.frame_store import FrameShardWriter
 from pipelines.video.probed_files import ProbedFile, read_probed
+from pipelines.video.segment_reader import open_stored_frames
 from pipelines.video.shards import VideoArguments, write_shard
 
 
@@ -30,9 +31,13 @@ def main(args: DecodeFrames) -> None:
 
     def add(writer: FrameShardWriter, video: ProbedFile) -> None:
         # Allow one-frame videos: probe_videos has already rejected them, except in image datasets.
-        check_still_there(path := args.root / video.path)
-        with open_video(path, config, min(2, video.num_frames)) as reader:
-            if args.excerpt and video.duration_seconds >= args.excerpt[1]:
+        check_still_there(args.root / video.path)
+        with open_stored_frames(args.root, video, config, min(2, video.num_frames)) as reader:
+            if (
+                args.excerpt
+                and isinstance(reader, VideoReader)
+                and video.duration_seconds >= args.excerpt[1]
+            ):
                 frames = _read_excerpt(reader, *args.excerpt)
             else:
                 frames = reader.timed()

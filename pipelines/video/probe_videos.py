@@ -19,7 +19,10 @@ from pipelines.video.probed_files import (
     write_probed,
     write_problems,
 )
+from pipelines.video.segments import frames_of, recording_id
 from pipelines.video.shards import each_usable
+
+STAGE = "probe_videos"
 
 
 class ProbeVideos(Arguments):
@@ -33,20 +36,37 @@ class ProbeVideos(Arguments):
 
 def main(args: ProbeVideos) -> None:
     shard = int(args.shard.split("-")[0])
-    problems: list[Problem] = []
+    listed, unusable = read_list(args.files, ListedFile), list[Problem]()
 
     def probe(file: ListedFile) -> ProbedFile:
         if file.size_bytes:
             check_still_there(args.root / file.path)
         metadata = probe_file(args.root / file.path, args.min_frames)
-        return replace(metadata, video_id=file.video_id, path=file.path, shard=shard)
+        return replace(metadata, path=file.path, shard=shard)
 
-    videos = {file.video_id: file for file in read_list(args.files, ListedFile)}
-    probed = [*each_usable(videos, "probe_videos", probe, problems)]
+    recordings = {recording_id(file.video_id): file for file in listed}
+    usable = {file.path: file for file in each_usable(recordings, STAGE, probe, unusable)}
+    problem_of = {problem.video_id: problem for problem in unusable}
+    probed, problems = [], []
+    for video_id, path, *_ in listed:
+        if path not in usable:
+            problems.append(replace(problem_of[recording_id(video_id)], video_id=video_id))
+        elif (part := _part_of(usable[path], video_id)).num_frames >= args.min_frames:
+            probed.append(part)
+        else:
+            detail = f"{path} ends before this segment; its header counts pauses as frames"
+            problems.append(Problem(video_id, STAGE, "unlisted", detail))
     stamp = args.fixed_stamp()
     write_probed(args.out, probed, stamp)
     write_problems(args.problems, problems, stamp)
     log.info("%s: %d videos, %d problems", args.shard, len(probed), len(problems))
+
+
+def _part_of(file: ProbedFile, video_id: str) -> ProbedFile:
+    """Return the row of a file's segment, or of the whole file."""
+    num_frames = len(frames_of(video_id, file.num_frames))
+    seconds = file.duration_seconds if num_frames == file.num_frames else num_frames / file.fps
+    return replace(file, video_id=video_id, num_frames=num_frames, duration_seconds=seconds)
 
 
 def probe_file(path: Path, min_frames: int = 2) -> ProbedFile:

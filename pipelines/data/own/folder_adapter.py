@@ -1,10 +1,12 @@
 """The `folder` dataset adapter: the user's unlabelled videos, anywhere below the root."""
 
+from dataclasses import replace
 from pathlib import Path
 
 from pipelines.data import listing
 from pipelines.settings.datasets import FolderOptions
-from pipelines.video.video_files import VideoFile
+from pipelines.video.frame_folders import frames_in
+from pipelines.video.video_files import IMAGES, VIDEOS, VideoFile
 
 SPLIT = "all"
 
@@ -16,7 +18,10 @@ ORIGIN = "These are your own videos: check datasets.<name>.root."
 
 def list_videos(root: Path, options: FolderOptions) -> listing.Listing:
     if options.files is None:
-        files, problems = listing.nameable_files(root, report_broken_links=True)
+        medium = IMAGES if options.photos else VIDEOS
+        files, problems = listing.nameable_files(root, medium, report_broken_links=True)
+        if not files and is_one_video(root):
+            files = ["."]
     else:
         named = (VideoFile(path, (root / path).exists()) for path in options.files)
         usable, problems = listing.nameable(named)
@@ -29,4 +34,10 @@ def list_videos(root: Path, options: FolderOptions) -> listing.Listing:
     return listing.merge_entries(entries, [*problems, *duplicates])
 
 
+def is_one_video(root: Path) -> bool:
+    """Return whether the root itself is a folder of frames."""
+    return bool(frames_in(root, with_png=True))
+
+
 ADAPTER = listing.Adapter(list_videos, LAYOUT, ORIGIN, has_labels=False, splits=(SPLIT,))
+PHOTO_ADAPTER = replace(ADAPTER, medium=IMAGES)

@@ -1,0 +1,39 @@
+"""Segments: the parts of a long recording that count as videos of their own.
+
+No file is cut. A segment has its recording's path, and an id that names its frames, such as
+`day3%frames=0000250-0000500`. In any other id, % starts the code of a character.
+"""
+
+from itertools import pairwise
+
+MARKER = "%frames="
+# The last segment ends here, beyond any video's length, since a header may count too few frames.
+END = 9_999_999
+# A time-lapse with a frame a second gets longer segments, which still hold a clip.
+MIN_FRAMES = 100
+
+
+def segment_ids(video_id: str, num_frames: int, fps: float, seconds: float) -> list[str]:
+    """Return the ids of a video's segments, or its own if it is shorter than two of them.
+
+    >>> segment_ids("day3", 700, 25, 10)
+    ['day3%frames=0000000-0000250', 'day3%frames=0000250-9999999']
+    """
+    length = max(MIN_FRAMES, round(seconds * fps))
+    starts = range(0, num_frames - length + 1, length)
+    if len(starts) < 2:
+        return [video_id]
+    return [f"{video_id}{MARKER}{start:07d}-{stop:07d}" for start, stop in pairwise([*starts, END])]
+
+
+def recording_id(video_id: str) -> str:
+    """Return the id of a segment's recording; any other id is returned unchanged."""
+    return video_id.partition(MARKER)[0]
+
+
+def frames_of(video_id: str, num_frames: int = END) -> range:
+    """Return the frames that an id stands for, in a file with `num_frames`."""
+    if MARKER not in video_id:
+        return range(num_frames)
+    start, stop = map(int, video_id.partition(MARKER)[2].split("-"))
+    return range(start, min(stop, num_frames))

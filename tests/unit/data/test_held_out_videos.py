@@ -1,5 +1,10 @@
+from dataclasses import replace
+
+import pytest
+
 from pipelines.data.held_out_videos import TestClips, leaking_videos
 from pipelines.data.manifest import ProbedVideo
+from pipelines.video.segments import segment_ids
 
 
 def video(path, checksum, num_frames=12, group=None, role="unlabelled"):
@@ -33,3 +38,37 @@ def test_copies_and_recordings_of_test_clips_leak(tmp_path, make_video):
     ids = leaking_videos([*leaking, *others], str(tmp_path / "pool"), clips, tested)
 
     assert ids == {leak.video_id for leak in leaking}
+
+
+@pytest.mark.parametrize(
+    ("clip", "candidate", "is_copy"),
+    [
+        ("a/1.avi", "1.mp4", False),
+        ("a/0037.avi", "monday/0037.mp4", False),
+        ("a/take.avi", "take.mp4", False),  # Another class has that name too.
+        ("a/1.avi", "small/a/1.mp4", True),
+        ("a/take.avi", "a/take.mp4", True),
+        ("a/74225.avi", "74225.mp4", True),
+    ],
+)
+def test_only_a_distinctive_name_identifies_a_copy(clip, candidate, is_copy):
+    clips = [video(clip, "x", role="test"), video("b/take.avi", "y", role="train")]
+
+    ids = leaking_videos([video(candidate, "z")], "pool", clips, TestClips("clips", ("s",)))
+
+    assert bool(ids) == is_copy
+
+
+def test_the_segments_and_pieces_of_a_test_recording_leak():
+    clips = [video("a/day3/1.avi", "x", group="day3", role="test")]
+    clips.append(video("a/long.avi", "y", num_frames=24, role="test"))
+    segments = [
+        replace(video(f"{name}.mp4", name), video_id=segment_id)
+        for name in ("day3", "long", "day4")
+        for segment_id in segment_ids(name, 200, 10, 10)
+    ]
+    pieces = [video("day3_0001.mp4", "1"), video("day4_0003.mp4", "2")]
+
+    ids = leaking_videos([*segments, *pieces], "pool", clips, TestClips("clips", ("s",)))
+
+    assert ids == {leak.video_id for leak in (*segments[:4], pieces[0])}

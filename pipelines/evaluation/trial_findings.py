@@ -18,9 +18,11 @@ from pipelines.io.provenance import PACKAGE
 from pipelines.models.heads import Classifier
 from pipelines.models.inspection import MapLayer
 from pipelines.models.own_backbone import OwnBackbone
+from pipelines.models.pretrained import read_frames
 from pipelines.models.weights import load_stored_model
 from pipelines.pretraining.pretrain_own import OwnTask
-from pipelines.settings.clips import ClipConfig
+from pipelines.settings.clips import ClipConfig, FramesConfig
+from pipelines.settings.sections import as_yaml
 from pipelines.training.tasks import (
     Task,
 )
@@ -30,10 +32,13 @@ CLASSIFIER_NAMES = ("fc", "head", "classifier")
 _BY_NAME = re.compile(r"backbone\.(named_(?:parameters|modules|children)|load_state_dict)\(")
 
 
-def warn_of_other_clips(checkpoint: Path, clips: ClipConfig) -> None:
-    """Warn if a job's `clips` differ from those that a `model.pt` was trained on."""
+def warn_of_other_clips(
+    checkpoint: Path, clips: ClipConfig, frames: FramesConfig | None = None
+) -> None:
+    """Warn if a job's `clips` or frame rate differ from those that a `model.pt` was trained on."""
     try:
-        trained = load_stored_model(checkpoint, "pretrain").training_clips()
+        stored = load_stored_model(checkpoint, "pretrain")
+        trained = stored.training_clips()
     except (ContractError, msgspec.ValidationError):  # Such as a plain state dict.
         return
     if trained and (trained.rgb_mean, trained.rgb_std) != (clips.rgb_mean, clips.rgb_std):
@@ -47,10 +52,14 @@ def warn_of_other_clips(checkpoint: Path, clips: ClipConfig) -> None:
         for key in ("num_frames", "stride", "sampling", "crop_px")
         if trained and getattr(trained, key) != getattr(clips, key)
     ]
+    trained_frames = read_frames(checkpoint, stored)
+    if frames and trained_frames and frames.target_fps != trained_frames.target_fps:
+        rate, trained_rate = as_yaml(frames.target_fps), as_yaml(trained_frames.target_fps)
+        differences.append(f"frames.target_fps {rate} instead of {trained_rate}")
     if differences:
         log.warning(
             f"{checkpoint} gets other clips than in its training: {', '.join(differences)}. "
-            "Unless your protocol or recipe intends that, use the training's preset or `clips`"
+            "Unless your protocol or recipe intends that, use the training's preset or values"
         )
 
 

@@ -26,7 +26,7 @@ from pipelines.models.own_backbone import OwnBackbone
 from pipelines.models.recomputation import recompute_activations
 from pipelines.pretraining.import_weights import load_file
 from pipelines.pretraining.pretrain_own import OwnTask
-from pipelines.settings.clips import ClipConfig
+from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.pretraining import OwnRecipe
 from pipelines.settings.sections import Section
 from pipelines.settings.training import RecipeConfig
@@ -67,7 +67,8 @@ def main(args: TryStages) -> None:
     for trial in args.trials:
         if trial.checkpoint:
             clips = msgspec.convert(trial.settings["clips"], ClipConfig)
-            findings.warn_of_other_clips(Path(trial.checkpoint), clips)
+            frames = msgspec.convert(trial.settings.get("frames"), FramesConfig | None)
+            findings.warn_of_other_clips(Path(trial.checkpoint), clips, frames)
             continue
         files = {file for code in trial.code.values() for file in code.files}
         with code_loading.allowing(trial.code):

@@ -53,7 +53,12 @@ def try_stages(
                 trials[name] = {"settings": settings, "code": {name: code}}
         if not is_dry and (checkpoint := _initial_checkpoint(stages, stage)):
             clips = stage.settings.get("clips") or stage.settings["recipe"]["clips"]
-            trial = {"settings": {"clips": clips}, "code": {}, "checkpoint": checkpoint}
+            frames = stages[stage.made_from["index"]].settings["frames"]
+            trial = {
+                "settings": {"clips": clips, "frames": frames},
+                "code": {},
+                "checkpoint": checkpoint,
+            }
             trials[canonical(trial)] = trial
     if not trials:
         return

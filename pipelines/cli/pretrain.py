@@ -2,7 +2,7 @@
 
 import argparse
 import logging
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -11,9 +11,9 @@ from pipelines.cli.train import check_folders, read_dataset_options
 from pipelines.io.errors import ConfigError
 from pipelines.io.threads import num_processors
 from pipelines.runner import launch
+from pipelines.settings.checks import converted
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.methods import PAPER_METHODS
-from pipelines.settings.sections import Section
 
 if TYPE_CHECKING:
     from pipelines.cli.extract_inputs import Videos
@@ -26,7 +26,9 @@ log = logging.getLogger(__name__)
 def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
     parser = commands.add_parser("pretrain", help="pretrain a network on unlabelled videos")
     parser.set_defaults(command=_pretrain)
-    parser.add_argument("folder", type=Path, metavar="VIDEOS", help="videos, in any subfolder")
+    parser.add_argument(
+        "folder", type=Path, metavar="VIDEOS", help="videos in any subfolder, or photos for mosi"
+    )
     parser.add_argument("--method", choices=PAPER_METHODS, required=True, help="the paper's method")
     parser.add_argument(
         "--labelled",
@@ -39,54 +41,102 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
     parser.add_argument(
         "--preset",
         default="",
-        help="such as gpu or paper (default: that of the last run, or else laptop_pretraining)",
+        help="such as gpu or paper (default: that of the last run, or else cpu_pretraining)",
     )
     add_cores(parser)
 
 
 def _pretrain(args: argparse.Namespace) -> None:
-    from pipelines.cli.extract_inputs import find_videos
     from pipelines.cli.pretrain_settings import SettingsFile
     from pipelines.runner.installation import check_commands
 
     check_folders(args.folder, args.labelled)
     check_commands(["pipelines.pretraining.method"])
-    videos = find_videos([args.folder])
     _check_labelled(args.labelled)
     with SettingsFile.locked():
-        _pretrain_on(videos, args)
+        file, videos = _read_settings(args)
+        source = Path("results/data/sources", "+".join(_source_names(file)) + ".parquet")
+        _make([source], file, args)
+        file = _fit_to_folder(file, videos, source, args.method)
+        folder = Path("results", f"{file.pool}_{args.method}")
+        outputs = [folder / name for name in ("model.pt", "frames.json", "README.md")]
+        if file.is_scored:
+            outputs.append(Path("results", f"{file.name}_leaderboard.csv"))
+        _make(outputs, file, args)
+    if file.is_scored:
+        from pipelines.cli.pretrain_score import print_score
+
+        print_score(file, args.method)
+    print_line(f"The pretrained network is {folder.as_posix()}. Next:")
+    print_line(f"  motion embed {folder.as_posix()} VIDEOS -o features.parquet")
+    print_line(f"  motion export {folder.as_posix()} --format pt2 -o backbone.pt2")
 
 
-def _pretrain_on(videos: "Videos", args: argparse.Namespace) -> None:
-    from pipelines.cli.pretrain_settings import CUT_ADVICE, for_few_videos, read_file
+def _read_settings(args: argparse.Namespace) -> "tuple[SettingsFile, Videos]":
+    """Check, describe and save the settings with the command's options."""
+    from pipelines.cli.pretrain_inputs import find_inputs
+    from pipelines.cli.pretrain_settings import SettingsFile, read_file
 
-    file = read_file(videos, args.method, args.labelled, args.preset)
+    inputs = find_inputs(args.folder, args.method)
+    has_images = inputs.are_photos or inputs.are_numbered_images
+    are_photos = inputs.are_photos if has_images else None
+    file = read_file(inputs.videos, args.method, args.labelled, args.preset, are_photos)
+    if inputs.are_photos and args.method != "mosi":
+        raise ConfigError(
+            f"{args.method} learns from motion: expected videos in {args.folder}, found images, "
+            f"which suit --method mosi. {inputs.describe_images(file)}"
+        )
     if args.method == "motionfit" and not file.is_scored:
         raise ConfigError(
             "motionfit trains its teacher on labels: expected --labelled with a folder of clips, "
             "found none. The other methods need no labels"
         )
-    target, preset = file.resolved()
-    log.info("%s", _describe(file, target, preset))
-    source = Path("results/data/sources", "+".join(_source_names(target)) + ".parquet")
+    log.info("%s", "\n".join(_describe(file, args.method, inputs.are_photos)))
+    if has_images:
+        log.info("%s", inputs.describe_images(file))
+    # Saving would drop the comments of a file that `_fit_to_folder` leaves as it is.
+    if file.values != SettingsFile.read(file.name).without_generated().values:
+        file.save()
+    return file, inputs.videos
+
+
+def _fit_to_folder(
+    file: "SettingsFile", videos: "Videos", source: Path, method: str
+) -> "SettingsFile":
+    """Fit batches, clusters and schedules to the probed videos, say how, and save that."""
+    from pipelines.cli import pretrain_notices as notices
+    from pipelines.cli.pretrain_schedules import trainings_of
+    from pipelines.cli.pretrain_settings import fitted, for_few_videos
+    from pipelines.costs.work import stored_frames
+    from pipelines.data.manifest import read_manifest
+    from pipelines.data.own.folder_adapter import SPLIT
+    from pipelines.data.select_source import read_source
+
+    probed = read_manifest(Path("results/data", file.name, f"splits/{SPLIT}.parquet"))
+    notices.name_unreadable(file, videos, probed)
+    source_ids = read_source(source)
+    if file.is_scored and len(source_ids) == len(probed):
+        log.warning(notices.NOTHING_LEFT_OUT)
+    frames = converted(file.resolved()[1]["frames"], FramesConfig, "frames")
+    clips = _usable([video for video in probed if video.video_id in source_ids], frames, method)
+    num_labelled = _count_labelled(file)
+    file, lowered = for_few_videos(file, method, len(clips))
+    if file.is_fitted:
+        file = fitted(file, len(clips), num_labelled)
+    trainings = [*trainings_of(file.row(method), len(clips), num_labelled)]
+    num_files = len({clip.path for clip in clips})
+    num_frames = sum(stored_frames(clip, frames) for clip in clips)
+    kind = "photos" if file.settings.datasets[file.name].get("photos") else "videos"
+    in_segments = f", as {len(clips):,} clips" if len(clips) > num_files else ""
+    log.info("Pretraining on %d %s%s", num_files, kind, in_segments)
+    if lowered:
+        log.warning(f"{len(clips)} clips are few, so this lowers {lowered}")
+    for training in trainings:
+        log.info("  %s", training.describe(num_frames))
+    notices.check_lengths(file, method, trainings, clips)
+    notices.name_rewritten(file, method)
     file.save()
-    _make([source], file, args)
-    _name_unreadable(file, videos)
-    num_videos = _count_usable(source, file, preset, args.method)
-    log.info("Pretraining on %d videos", num_videos)
-    file, changes = for_few_videos(file, args.method, num_videos)
-    if changes:
-        log.warning(f"{num_videos} videos are few, so this lowers {changes}. {CUT_ADVICE}")
-    file.save()
-    folder = Path("results", f"{file.pool}_{args.method}")
-    table = Path("results", f"{file.name}_leaderboard.csv")
-    outputs = [folder / name for name in ("model.pt", "frames.json", "README.md")]
-    _make([*outputs, table] if file.is_scored else outputs, file, args)
-    if file.is_scored:
-        print_line(_describe_score(table, args.method))
-    print_line(f"The pretrained network is {folder.as_posix()}. Next:")
-    print_line(f"  motion embed {folder.as_posix()} VIDEOS -o features.parquet")
-    print_line(f"  motion export {folder.as_posix()} --format pt2 -o backbone.pt2")
+    return file
 
 
 def _check_labelled(folder: Path | None) -> None:
@@ -99,31 +149,35 @@ def _check_labelled(folder: Path | None) -> None:
         )
 
 
-def _describe(file: "SettingsFile", target: Section, preset: Section) -> str:
+def _describe(file: "SettingsFile", method: str, are_photos: bool) -> Iterator[str]:
+    from pipelines.cli.pretrain_notices import unread_edits
     from pipelines.models.frameworks import libraries_with
 
+    target, preset = file.resolved()
     backbone, frames = preset["backbones"]["appearance"], preset["frames"]
     formats = ", ".join([*libraries_with(backbone), "pt2"])
-    part = f"first {frames['max_frames']} frames" if frames["max_frames"] else "whole length"
-    rate = "its own frame rate"
-    if frames["target_fps"]:
-        rate = f"about {frames['target_fps']:g} frames per second"
-    lines = [
-        f"Settings: {file.path}",
-        f"Backbone: {backbone}, for load_backbone and the export formats {formats}",
-        f"Clips are drawn from the {part} of each video, at {rate}",
-    ]
+    yield f"Settings: {file.path}"
+    yield f"Backbone: {backbone}, for load_backbone and the export formats {formats}"
+    if file.row(method).variant.preset.built_in == "gpu_pretraining":
+        yield "The schedules and learning rates of this preset are untuned"
+    if not are_photos:
+        part = f"first {frames['max_frames']} frames" if frames["max_frames"] else "whole length"
+        rate = "its own frame rate"
+        if frames["target_fps"]:
+            rate = f"about {frames['target_fps']:g} frames per second"
+        yield f"Clips are drawn from the {part} of each video, at {rate}"
     if file.is_scored:
         root = file.values["datasets"][target["dataset"]]["root"]
-        lines.append(f"The score on {root} repeats the training with {len(target['seeds'])} seeds")
-    return "\n".join(lines)
+        yield f"The score on {root} repeats the training with {len(target['seeds'])} seeds"
+    if keys := unread_edits(file, method):
+        yield f"No job of this run reads {', '.join(keys)}"
 
 
-def _source_names(target: Section) -> list[str]:
+def _source_names(file: "SettingsFile") -> list[str]:
     from pipelines.data.own.folder_adapter import SPLIT
     from pipelines.settings.datasets import parse_entry
 
-    entries = map(parse_entry, target["source"])
+    entries = map(parse_entry, file.resolved()[0]["source"])
     return [entry._replace(split=entry.split or SPLIT).part() for entry in entries]
 
 
@@ -132,54 +186,36 @@ def _make(files: Sequence[Path], file: "SettingsFile", args: argparse.Namespace)
     launch.run_or_exit([*options, "--cores", str(num_processors())] if args.cores else options)
 
 
-def _name_unreadable(file: "SettingsFile", videos: "Videos") -> None:
-    from pipelines.video.probed_files import read_problems
-
-    usable = {video.video_id for video in _probed_videos(file)}
-    tables = sorted(Path("results/data", file.name, "problems").glob("shard-*.parquet"))
-    problems = {row.video_id: row for path in tables for row in read_problems("probe_videos", path)}
-    for video_id, problem in problems.items():
-        if video_id not in usable and (name := videos.files.get(video_id.partition("/")[2])):
-            prefix = "" if name in problem.detail else f"{name}: "
-            log.warning(f"Left out: {prefix}{problem.detail}")
-
-
-def _probed_videos(file: "SettingsFile") -> "list[ProbedVideo]":
-    from pipelines.data.manifest import read_manifest
-    from pipelines.data.own.folder_adapter import SPLIT
-
-    return read_manifest(Path("results/data", file.name, f"splits/{SPLIT}.parquet"))
-
-
-def _count_usable(source: Path, file: "SettingsFile", preset: Section, method: str) -> int:
-    """Return the number of pretraining videos, and name those that are too short."""
+def _usable(
+    clips: "Sequence[ProbedVideo]", frames: FramesConfig, method: str
+) -> "list[ProbedVideo]":
+    """Return the clips that are long enough, and name the others."""
     from pipelines.costs.work import stored_frames
-    from pipelines.data.select_source import read_source
     from pipelines.trajectories import tracks
+    from pipelines.video.segments import frames_of
 
-    video_ids = read_source(source)
-    frames = FramesConfig(target_fps=preset["frames"]["target_fps"])
     min_frames = tracks.LENGTH + 1 if method == "video_la_idt" else 0
-    too_short = [
-        video.path
-        for video in _probed_videos(file)
-        if video.video_id in video_ids
-        if stored_frames(video, frames) < 2 or video.num_frames < min_frames
-    ]
-    for path in too_short:
-        log.warning(f"Left out: {path} has too few frames for {method}")
-    return len(video_ids) - len(too_short)
+    usable = []
+    for clip in clips:
+        # As in `decode_frames`, a photo needs only its one frame.
+        has_frames = stored_frames(clip, frames) >= min(2, clip.num_frames)
+        if has_frames and clip.num_frames >= min_frames:
+            usable.append(clip)
+        elif frames_of(clip.video_id).start == 0:  # The end of a recording is not worth a warning.
+            log.warning(f"Left out: {clip.path} has too few frames for {method}")
+    if not usable:
+        raise ConfigError(f"expected videos with enough frames for {method}, found none")
+    return usable
 
 
-def _describe_score(table: Path, method: str) -> str:
-    from pipelines.tables.headline import read_lines
+def _count_labelled(file: "SettingsFile") -> int:
+    """Return the number of labelled training clips; 0 without a score."""
+    from pipelines.data.manifest import read_manifest
+    from pipelines.data.splits import videos_in_role
 
-    lines = {line["method"]: line for line in read_lines(table)}
-    row = lines[method]
-    interval = "one seed gives no interval"
-    if row["gap_low"]:
-        interval = f"95 % interval {row['gap_low']} to {row['gap_high']}"
-    return (
-        f"Top-1 after fine-tuning: {row['mean']} %, and {lines['random']['mean']} % from random "
-        f"initialisation. Gain: {row['paired_gap_to_random']} points ({interval})"
-    )
+    if not file.is_scored:
+        return 0
+    target = file.resolved()[0]
+    split = target["splits"][0]
+    clips = read_manifest(Path("results/data", target["dataset"], f"splits/{split}.parquet"))
+    return len(videos_in_role(clips, split, ["train"]))

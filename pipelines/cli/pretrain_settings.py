@@ -1,25 +1,34 @@
 """The settings file of `motion pretrain`, whose target, dataset and preset are named like it."""
 
+from copy import deepcopy
+from functools import cached_property
 from pathlib import Path
 
 from pipelines.cli import settings_file
 from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.extract_settings import dataset_name
+from pipelines.cli.pretrain_schedules import trainings_of
 from pipelines.cli.train import configured_folders, format_root
 from pipelines.io.errors import ConfigError
 from pipelines.runner.offline import read_quietly
-from pipelines.settings.methods import PRETRAIN_SUFFIX
-from pipelines.settings.sections import Section, at_path, leaves, nested
+from pipelines.settings.load import Settings
+from pipelines.settings.methods import PAPER_METHODS, PRETRAIN_SUFFIX
+from pipelines.settings.row_settings import RowSettings
+from pipelines.settings.sections import Section, at_path, is_known, leaves, nested
+from pipelines.settings.usage import UNSCORED
 
-DEFAULT_PRESET = "laptop_pretraining"
+DEFAULT_PRESET = "cpu_pretraining"
+# The preset `gpu` has the short schedules of a classifier.
+PRETRAINING_PRESETS = {"gpu": "gpu_pretraining"}
+SEGMENT_SECONDS = 10.0  # as long as a clip of Kinetics
 # An interval needs several seeds.
 SCORED_SEEDS = [0, 1, 2]
 HEADER = """\
-# Each run rewrites the target's `leaderboard`, any `files`, and any preset whose name ends in
-# _few_videos. On a cluster:
+# Each run rewrites any `files`, the papers' methods in the target's `leaderboard`, and the presets
+# whose names end in _fitted or _few_videos. On a cluster:
 # motion make results/{pool}_METHOD/model.pt --configfile {name}.yaml --workflow-profile slurm
 """
-# MoDist and Video LA tell videos apart, which a few long recordings make trivial.
+# MoDist and Video LA tell videos apart, which is trivial for a few.
 MIN_CONTRASTED = 8
 # Settings that the number of videos limits, by method: the videos needed for each unit.
 VIDEOS_PER_UNIT = {
@@ -29,11 +38,15 @@ VIDEOS_PER_UNIT = {
         "pretraining.video_la_idt.options.kmeans.num_clusters": 2,
     },
 }
-CUT_ADVICE = (
-    "Add videos, or cut long recordings into clips: "
-    "ffmpeg -i long.mp4 -map 0:v -c copy -f segment -segment_time 10 -reset_timestamps 1 "
-    "clips/long_%04d.mp4"
-)
+FLIP = "clips.horizontal_flip"
+# The ends of the keys that each run writes, by the end of their preset's name. In this order, each
+# preset is based on the next, and the last on the user's.
+GENERATED_KEYS = {
+    "_few_videos": tuple(key for limits in VIDEOS_PER_UNIT.values() for key in limits),
+    "_fitted": (FLIP, ".length", ".warmup", ".validate_every", ".drops"),
+}
+# The values of a new file's preset, whatever its base.
+WHOLE_FOLDER = {"frames.max_frames": None, "labels.groups_per_class": None}
 
 
 class SettingsFile(settings_file.SettingsFile):
@@ -47,69 +60,130 @@ class SettingsFile(settings_file.SettingsFile):
     def is_scored(self) -> bool:
         return f"{self.name}_labelled" in self.values["datasets"]
 
+    @property
+    def is_fitted(self) -> bool:
+        """Whether runs fit the schedules to the folder. Legacy (0.14): its files keep theirs."""
+        return f"{self.name}_fitted" in self.row("random").variant.preset.chain
+
+    @cached_property
+    def settings(self) -> Settings:
+        """The whole configuration; raises a ConfigError."""
+        return read_quietly([self.values])[1]
+
     def advice(self) -> str:
         return HEADER.format(name=self.name, pool=self.pool)
 
     def resolved(self) -> tuple[Section, Section]:
         """Return the target and its preset, with all defaults, or raise a ConfigError."""
-        settings = read_quietly([self.values])[1]
-        target = settings.targets[self.name]
-        return target, settings.presets[target["preset"]]
+        target = self.settings.targets[self.name]
+        return target, self.settings.presets[target["preset"]]
+
+    def row(self, method: str) -> RowSettings:
+        presets, preset = self.settings.presets, self.settings.targets[self.name]["preset"]
+        role = "test" if self.is_scored else UNSCORED
+        return RowSettings(presets, presets.variant_of(preset), method, role)
+
+    def baseline(self, method: str) -> str:
+        """Return the row that a method starts from: published weights, or else `random`."""
+        sections = self.row(method).usage.sections
+        weights = [key.partition(".")[2] for key in sections if key.startswith("weights.")]
+        return weights[0] if weights else "random"
+
+    def generated(self) -> Section:
+        """Return the values of the presets that each run rewrites, by their dotted keys."""
+        presets = [self.values.get("presets", {}).get(self.name + end) for end in GENERATED_KEYS]
+        return {key: value for own in presets for key, value in leaves(own or {}) if key != "base"}
+
+    def without_generated(self) -> "SettingsFile":
+        """Return the file before `for_few_videos` and `fitted`; refuse other edits of theirs."""
+        values = deepcopy(self.values)
+        presets, target = values.get("presets", {}), values.get("targets", {}).get(self.name, {})
+        for end, key_ends in GENERATED_KEYS.items():
+            for key, _ in leaves(presets.get(self.name + end) or {}):
+                if key != "base" and not key.endswith(key_ends):
+                    raise ConfigError(
+                        f"{self.path}: each run rewrites presets.{self.name}{end}, so expected no "
+                        f"edits there, found {key}; move it to presets.{self.name}"
+                    )
+        few = presets.pop(f"{self.name}_few_videos", None)
+        if few and target.get("preset") == f"{self.name}_few_videos":
+            target["preset"] = few["base"]
+        if f"{self.name}_fitted" in presets:
+            presets[f"{self.name}_fitted"] = {"base": self.name}
+        return SettingsFile(self.name, values)
 
 
-def read_file(videos: Videos, method: str, labelled: Path | None, preset: str) -> SettingsFile:
-    """Return a folder's saved or new settings with these options, before `for_few_videos`."""
+def read_file(
+    videos: Videos, method: str, labelled: Path | None, preset: str, are_photos: bool | None = None
+) -> SettingsFile:
+    """Return a folder's saved or new settings with these options, before `for_few_videos`.
+
+    `are_photos` is None unless the folder has images instead of video files.
+    """
     name = dataset_name(videos.root, videos.is_listed, PRETRAIN_SUFFIX)
-    path = Path(f"{name}.yaml")
-    values = SettingsFile.read(name).values or _initial_settings(name, videos.root)
-    few = (values.get("presets") or {}).pop(f"{name}_few_videos", None)
-    rewritten = {"base", *(key for limits in VIDEOS_PER_UNIT.values() for key in limits)}
-    if edits := [key for key, _ in leaves(few or {}) if key not in rewritten]:
-        raise ConfigError(
-            f"{path}: each run rewrites presets.{name}_few_videos, so expected no edits there, "
-            f"found {edits[0]}; move it to presets.{name}"
-        )
-    target = (values.get("targets") or {}).get(name, {})
-    if few and target.get("preset") == f"{name}_few_videos":
-        target["preset"] = few["base"]
-    file = SettingsFile(name, values)
+    file = SettingsFile.read(name).without_generated()
+    if not file.values:
+        file = _with_preset(_new_file(name, videos.root), preset or DEFAULT_PRESET)
+    elif preset:
+        file = _with_preset(file, preset)
+    if are_photos is not None:
+        file = file.changed({"datasets": {name: {"photos": are_photos}}})
     if videos.is_listed:
         file = file.changed({"datasets": {name: {"files": sorted(videos.files.values())}}})
-    if preset:
-        file = file.changed({"presets": {name: {"base": preset}}})
-        file = file.changed({"targets": {name: {"preset": name}}})
     if labelled:
         file = _with_labels(file, labelled)
-    if file.is_scored:
-        splits = file.values["datasets"][f"{name}_labelled"].get("splits")
-        tested = file.values["targets"][name].get("splits") or ["split1"]
-        if splits and tested[0] not in splits:
-            tested = splits[:1]
-        scored = {"splits": tested, "leaderboard": ["random", method]}
-        file = file.changed({"targets": {name: scored}})
-    return file
+    return _with_leaderboard(file, method) if file.is_scored else file
 
 
-def _initial_settings(name: str, folder: Path) -> Section:
-    whole_videos = {"frames": {"max_frames": None}}
-    all_labels = {"labels": {"groups_per_class": None}}
-    return {
-        "datasets": {name: {"root": format_root(folder), "labels": "none"}},
-        "presets": {name: {"base": DEFAULT_PRESET, **whole_videos, **all_labels}},
-        "targets": {name: {"preset": name}},
+def _new_file(name: str, folder: Path) -> SettingsFile:
+    dataset = {"root": format_root(folder), "labels": "none", "segment_seconds": SEGMENT_SECONDS}
+    values = {
+        "datasets": {name: dataset},
+        "presets": {name: {"base": "", **nested(WHOLE_FOLDER)}},
+        "targets": {},
         "limits": {"max_skipped_fraction": 1.0},  # The command names each skipped video.
     }
+    return SettingsFile(name, values)
+
+
+def _with_preset(file: SettingsFile, preset: str) -> SettingsFile:
+    name, fitted_name = file.name, f"{file.name}_fitted"
+    presets = file.values.get("presets", {})
+    if presets.get(name, {}).get("base") == preset and fitted_name not in presets:
+        # Legacy (0.14): the same command keeps its networks.
+        return file.changed({"targets": {name: {"preset": name}}})
+    base = PRETRAINING_PRESETS.get(preset, preset)
+    presets = {name: {"base": base}, fitted_name: {"base": name}}
+    return file.changed({"presets": presets, "targets": {name: {"preset": fitted_name}}})
+
+
+def _with_leaderboard(file: SettingsFile, method: str) -> SettingsFile:
+    """Score the method and its baseline on one split, beside any rows that the user has added."""
+    name, target = file.name, file.values["targets"][file.name]
+    splits = file.values["datasets"][f"{name}_labelled"].get("splits")
+    tested = target.get("splits") or ["split1"]
+    if splits and tested[0] not in splits:
+        tested = splits[:1]
+    file = file.changed({"targets": {name: {"splits": tested, "leaderboard": None}}})
+    others = {*file.settings.methods(file.resolved()[0]["preset"])} - {"random", *PAPER_METHODS}
+    added = [row for row in target.get("leaderboard") or () if row in others]
+    rows = [*dict.fromkeys([file.baseline(method), method, *added])]
+    return file.changed({"targets": {name: {"leaderboard": rows}}})
 
 
 def _with_labels(file: SettingsFile, folder: Path) -> SettingsFile:
-    name, dataset, view = file.name, f"{file.name}_labelled", f"{file.name}_untested"
+    name, dataset = file.name, f"{file.name}_labelled"
+    # Named like its dataset, the view keeps the paths of finished networks, and so reuses those
+    # whose videos are unchanged. Legacy (0.14): it had a name of its own.
+    view = f"{name}_untested" if f"{name}_untested" in file.values.get("views", {}) else name
     saved_root = Path(file.values["datasets"].get(dataset, {}).get("root", "")).expanduser()
     if file.is_scored and saved_root.is_dir() and saved_root.samefile(folder):
         return file
     # `motion train` may have options for the same folder, such as `recording`.
     root, _, options = configured_folders(folder)
     options = (options if root.samefile(folder) else {}) | {"root": format_root(folder)}
-    options.pop("labels", None)  # if the folder is also the one to pretrain on
+    for key in ("labels", "segment_seconds", "photos"):  # if it is also the one to pretrain on
+        options.pop(key, None)
     target = {"dataset": dataset, "source": [view], "splits": ["split1"]}
     target["seeds"] = file.values.get("targets", {}).get(name, {}).get("seeds", SCORED_SEEDS)
     datasets = file.values["datasets"] | {dataset: options}
@@ -124,10 +198,11 @@ def for_few_videos(file: SettingsFile, method: str, num_videos: int) -> tuple[Se
     num_groups = at_path(preset, "pretraining.modist.options.num_groups")
     needed = max(MIN_CONTRASTED, 2 * num_groups if method == "modist" else 0)
     if method in VIDEOS_PER_UNIT and num_videos < needed:
+        key = f"datasets.{file.name}.segment_seconds"
         raise ConfigError(
-            f"{method} learns by telling videos apart: expected at least {needed} usable ones, "
-            f"found {num_videos}. {CUT_ADVICE}. The methods mosi and motionfit can use a few long "
-            "recordings as they are"
+            f"{method} learns by telling clips apart: expected at least {needed} usable ones, "
+            f"found {num_videos}. Add videos. A long recording counts as one clip per segment: "
+            f"{key} in {file.path} sets their length, such as {SEGMENT_SECONDS:g}"
         )
     lowered = {}
     # Lower the settings of every method, since they share this file.
@@ -149,3 +224,21 @@ def for_few_videos(file: SettingsFile, method: str, num_videos: int) -> tuple[Se
     )
     keys = [key for key in VIDEOS_PER_UNIT.get(method, ()) if key in lowered]
     return file, ", ".join(f"{key} from {at_path(preset, key)} to {lowered[key]}" for key in keys)
+
+
+def fitted(file: SettingsFile, num_clips: int, num_labelled: int) -> SettingsFile:
+    """Lengthen every method's schedules that are too short, and give all recipes the user's flip.
+
+    What the user has set for a recipe stays. So do the schedules of the preset `smoke`.
+    """
+    changes: Section = {}
+    for method in PAPER_METHODS:
+        row = file.row(method)
+        for training in trainings_of(row, num_clips, num_labelled):
+            if training.is_short and not training.has_edited_length:
+                changes |= training.lengthened()
+            flip, key = row.origin(FLIP), f"{training.key}.{FLIP}"
+            can_flip = is_known(row.values, key) and not row.usage.disabled_by(key)
+            if can_flip and flip.is_edit and not row.origin(key).is_edit:
+                changes[key] = flip.value
+    return file.changed({"presets": {f"{file.name}_fitted": nested(changes)}})

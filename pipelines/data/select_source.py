@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Annotated, NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from pipelines.data.held_out_videos import TestClips, leaking_videos
 from pipelines.data.manifest import ProbedVideo, read_manifest
@@ -58,12 +59,18 @@ class SelectSource(Arguments):
 
 def main(args: SelectSource) -> None:
     labels: dict[str, str | None] = {}
+    num_left_out = 0
     for path, part in zip(args.manifests, args.parts, strict=True):
-        videos = _select(path, part)
+        videos = selected = _select(path, part)
         if part.tested:
-            videos = _without_tests(videos, part.root, args.tested, part.tested)
+            videos = _without_tests(selected, part.root, args.tested, part.tested)
+        num_left_out += len(selected) - len(videos)
         labels |= {video.video_id: video.label for video in videos}
     log.info("source: %d videos", len(labels))
+    if not num_left_out:
+        # With the stamp of a source without test clips, later jobs reuse their former outputs.
+        parts = tuple(replace(part, tested=None, root="") for part in args.parts)
+        args = replace(args, parts=parts, tested=())
     write_source(args.out, labels, args.stamp())
 
 
@@ -93,7 +100,7 @@ def _without_tests(
             "and their recordings; add others"
         )
     if leaking:
-        files = [video.path for video in videos if video.video_id in leaking]
+        files = sorted({video.path for video in videos if video.video_id in leaking})
         log.info("left out: %s", ", ".join(files))
         log.warning(
             f"{len(files)} videos stay out of the pretraining, as test clips, their copies or "

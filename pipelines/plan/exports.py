@@ -6,12 +6,14 @@ from pipelines.plan.plan import Plan
 from pipelines.plan.runs import check_target
 from pipelines.plan.stage import Stage
 from pipelines.settings.methods import PRETRAIN_SUFFIX
+from pipelines.settings.usage import UNSCORED
 
 
 def export_network(plan: Plan, pool: str, pretext: str) -> Stage:
     """Export the network of the first split and seed of the target that `motion pretrain` wrote."""
     target = f"{pool}{PRETRAIN_SUFFIX}"
     check_target(plan, target)
+    plan.add_row(f"{pool}_{pretext}", target, pretext, UNSCORED)  # for notices of ignored edits
     split, seed = plan.splits(target)[0], plan.settings.targets[target]["seeds"][0]
     model = initial_model(plan, target, pretext, split, seed)
     training = stage_of(plan, model)

@@ -6,6 +6,7 @@ from pathlib import Path
 from pipelines.io.errors import listed
 from pipelines.io.provenance import project_folder
 from pipelines.plan.plan import Plan
+from pipelines.settings.methods import PRETRAIN_SUFFIX
 from pipelines.settings.presets import DEFAULT
 from pipelines.settings.row_settings import IgnoredEdit
 from pipelines.settings.sections import as_yaml
@@ -68,6 +69,8 @@ def _advice(plan: Plan, ignored: IgnoredEdit, protocol: str) -> str:
     if ignored.protocol_key:
         key = f"protocols.{protocol}.{ignored.protocol_key}"
         return f"{reason}. To change the protocol for all its rows: --config set={key}={value}"
+    if PRETRAIN_SUFFIX in ignored.edit.source:  # `motion pretrain` has no option --config.
+        return f"{reason}. To change it, set {cause.key} in the same preset"
     return f"{reason}. To change it: --config set={cause.key}={value}"
 
 

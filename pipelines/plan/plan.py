@@ -87,11 +87,11 @@ class Plan:
         """Return the file or option in which a value was written."""
         return self._files_by_key.get(f"{change.source}.{change.key}", change.source)
 
-    def add_row(self, name: str, target: str, method: str) -> None:
+    def add_row(self, name: str, target: str, method: str, role: str = "test") -> None:
         """Record that a method is measured with a target's own preset."""
         presets = self.settings.presets
         variant = presets.variant_of(self.preset(target))
-        self.rows[name] = RowSettings(presets, variant, method, "test")
+        self.rows[name] = RowSettings(presets, variant, method, role)
 
     def root(self, dataset: str) -> str:
         return str(self.settings.datasets[dataset]["root"])

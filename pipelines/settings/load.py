@@ -370,7 +370,9 @@ def _locate_kinetics_val(settings: Settings) -> None:
 def _resolve_views(settings: Settings) -> None:
     for name, view in settings.views.items():
         check_one_of(f"views.{name}.dataset", view["dataset"], settings.datasets)
-        if name in settings.datasets:
+        # Leaving out test clips need not rename a source, and with it the networks' paths.
+        is_own_filter = view["dataset"] == name and view["exclude_tests_of"]
+        if name in settings.datasets and (view["exclude_classes"] or not is_own_filter):
             raise ConfigError(f"views.{name}: a dataset has the same name; rename the view")
     for name, target in settings.targets.items():
         if (dataset := target["dataset"] or name) in settings.views:

@@ -41,6 +41,7 @@ BUILT_IN_PRESETS = (
     *FULL_SIZE_PRESETS,
     *("cpu", "gpu", "smoke", "demo", "demo_claims", "demo_quick"),
     *("laptop", "laptop_few_labels", "laptop_pretraining", "laptop_tables"),
+    *("cpu_pretraining", "gpu_pretraining"),
 )
 DEFAULT = "the default"  # The source of a value that no layer sets.
 DIGEST_LETTERS = 8

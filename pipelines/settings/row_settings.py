@@ -80,6 +80,10 @@ class RowSettings:
                 yield from self._overridden(edit, path)
                 yield IgnoredEdit(edit, self.origin(other), True, self._protocol_key(other))
 
+    def read_edits(self) -> set[str]:
+        """Return the keys, as the user wrote them, of the edits that concern this row."""
+        return {edit.key for _, edit in self._edits}
+
     def _is_redundant(self, edit: Change, path: str, other: str) -> bool:
         """Return whether an edit only accompanies another, as in `{decay: cosine, drops: []}`."""
         cause = self.origin(other)

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Mapping, Sequence
+from fractions import Fraction
 from typing import Annotated, Literal
 
 from msgspec import Meta
@@ -157,6 +158,16 @@ class ScheduleConfig(Config):
     def __post_init__(self) -> None:
         if self.warmup % 1 == 0:  # 5.0 must have the content hash of 5.
             force_setattr(self, "warmup", int(self.warmup))
+
+    def steps_per_unit(self, num_videos: int, videos_per_step: int) -> Fraction:
+        """Return 1 for a schedule in steps, and `ceil(num_videos / videos_per_step)` for epochs.
+
+        If a step has more samples than there are videos, it spans several epochs.
+        """
+        if self.unit == "steps":
+            return Fraction(1)
+        epoch = Fraction(num_videos, videos_per_step)
+        return Fraction(math.ceil(epoch)) if epoch > 1 else epoch
 
     def kept_at(self, num_kept: int | None) -> list[int]:
         """Return the epochs or steps after which compute.kept_checkpoints keeps the network.

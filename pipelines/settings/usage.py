@@ -23,6 +23,8 @@ from pipelines.settings.training import LabelsConfig
 # The keys of `clips` that concern one modality.
 RGB_KEYS = ("rgb_mean", "rgb_std", "colour_jitter")
 FLOW_KEYS = ("flow_scale_px", "standardise_flow")
+# The role of a network that `motion pretrain` trains without evaluating it.
+UNSCORED = "unscored"
 TRAJECTORIES = ("trajectories", "encoding")
 
 # A key, the key of the same section that can disable it, and for which values it does.
@@ -191,7 +193,9 @@ class Usage:
         return ""
 
     def _evaluation(self, method: str, role: str) -> Iterator[str]:
-        if method in TEACHERS:
+        if role == UNSCORED:
+            yield from ("backbones.appearance", "frames", *self._initial_weights(method))
+        elif method in TEACHERS:
             yield from (*self._teacher(method), "frames", "evaluation.test")
         elif method in FEATURE_ROWS:
             yield from ("looks", "evaluation.labels", "validation")

@@ -5,6 +5,8 @@ import shlex
 import shutil
 from pathlib import Path
 
+import cv2
+import numpy as np
 import pandas as pd
 import pytest
 import yaml
@@ -15,6 +17,7 @@ from pipelines.cli.main import build_parser, main
 from pipelines.cli.pretrain_settings import for_few_videos, read_file
 from pipelines.data.select_source import read_source
 from pipelines.io.errors import ConfigError
+from pipelines.models.weights import load_stored_model
 from tests.workflow.workspace import REPOSITORY, Workspace
 
 PAGE = (REPOSITORY / "docs/pretrain.md").read_text("utf-8")
@@ -71,12 +74,81 @@ def test_a_score_leaves_test_clips_out_of_the_pretraining(folder, make_video):
 
     table = pd.read_csv("clips/annotations.csv")
     tested = {int(group[3:]) for group in table["group"][table["split1"] == "test"]}
-    source = read_source(Path("results/data/sources/videos_pretrain_untested.all.parquet"))
+    source = read_source(Path("results/data/sources/videos_pretrain.all.parquet"))
     copies = {int(name.partition("copy")[2]) for name in source if "copy" in name}
     assert tested
     assert copies == {number for number in range(12) if number // 2 not in tested}
     assert re.search(r"95 % interval -?\d", output)
     assert "also" not in Path("results/videos_pretrain_leaderboard.csv").read_text()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("method", ["modist", "video_la_idt"])
+def test_uncut_recordings_are_pretrained_on_once_and_give_a_classifier(
+    tmp_path, make_video, monkeypatch, method
+):
+    monkeypatch.chdir(tmp_path)
+    for number in range(3):
+        make_video(Path(f"videos/night{number}.avi"), 310, size=(48, 64), fps=10, seed=number)
+    for number in range(8):
+        make_video(Path(f"clips/{'ab'[number % 2]}/day{number // 2}/1.avi"), seed=9 + number)
+    settings = read_file(find_videos([Path("videos")]), method, None, "smoke")
+    settings.changed({"targets": {settings.name: {"seeds": [0]}}}).save()
+
+    first = motion(tmp_path, f"pretrain videos --method {method}")
+    networks = [*Path("results").glob("pretraining/**/model.pt")]
+    expensive = [*networks, *Path("results").glob("encoding/**/*.h5")]
+    inodes = [path.stat().st_ino for path in expensive]
+    second = motion(tmp_path, f"pretrain videos --method {method} --labelled clips")
+
+    assert "3 videos, as 9 clips" in first
+    assert len([*Path("videos").iterdir()]) == 3
+    assert sorted(Path("results").glob("pretraining/**/model.pt")) == sorted(networks)
+    assert [path.stat().st_ino for path in expensive] == inodes
+    export, predict = re.findall(r"^  motion ((?:export|predict) .*_classifier.*)", second, re.M)
+    motion(tmp_path, export)
+    motion(tmp_path, f"{predict.replace('NEW_CLIPS', 'clips')} -o predictions.csv")
+    assert len(pd.read_csv("predictions.csv")) == 8
+
+
+@pytest.mark.slow
+def test_the_manuals_published_weights_start_the_network_and_the_baseline(folder, make_video):
+    import torch
+    from torchvision.models.video import r2plus1d_18
+
+    for number in range(8):
+        make_video(Path(f"clips/{'ab'[number % 2]}/day{number // 2}/1.avi"), seed=9 + number)
+    block = next(text for text in re.findall(r"```yaml\n(.*?)```", PAGE, re.S) if "init_" in text)
+    preset = yaml.safe_load(block)["presets"]["videos_pretrain"] | {"base": "smoke"}
+    published = r2plus1d_18().state_dict()
+    torch.save(published, preset["weights"]["kinetics"]["path"])
+    small = {"backbones": {"appearance": "r2plus1d-18"}}
+    settings = read_file(find_videos([Path("videos")]), "mosi", None, "smoke")
+    edits = {"presets": {settings.name: preset | small}, "targets": {settings.name: {"seeds": [0]}}}
+    settings.changed(edits).save()
+
+    output = motion(folder, "pretrain videos --method mosi --labelled clips")
+
+    assert {*pd.read_csv("results/videos_pretrain_leaderboard.csv")["method"]} == {
+        "kinetics",
+        "mosi",
+    }
+    assert "weights kinetics" in output
+    stem = next(load_backbone("results/videos_mosi").parameters())
+    assert torch.allclose(stem, published["stem.0.weight"], atol=0.02)
+
+
+@pytest.mark.slow
+def test_mosi_uses_every_photo(tmp_path):
+    (tmp_path / "photos").mkdir()
+    for number in range(12):
+        pixels = np.random.default_rng(number).integers(0, 256, (40, 40 + number, 3), np.uint8)
+        cv2.imwrite(str(tmp_path / f"photos/IMG_{number:04d}.jpg"), pixels)
+
+    motion(tmp_path, "pretrain photos --method mosi --preset smoke")
+
+    stored = load_stored_model(tmp_path / "results/photos_mosi/model.pt", "pretrain")
+    assert stored.meta.notes["num_videos"] == "12"
 
 
 def test_settings_follow_the_number_of_videos(folder):
@@ -91,9 +163,10 @@ def test_settings_follow_the_number_of_videos(folder):
     assert lowered(10) == (10, 10, 5)
     assert lowered(1000) == (32, 256, 32)
     assert [*yaml.safe_load(Path("videos_pretrain.yaml").read_text())["presets"]] == [
-        "videos_pretrain"
+        "videos_pretrain",
+        "videos_pretrain_fitted",
     ]
-    with pytest.raises(ConfigError, match="ffmpeg"):
+    with pytest.raises(ConfigError, match="segment_seconds"):
         lowered(3)
 
 

@@ -1,0 +1,69 @@
+"""The folder that `motion pretrain` is given: videos, folders of frames, or photos."""
+
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.cli.extract_inputs import Videos, find_videos, holds_working_folder
+from pipelines.cli.extract_settings import dataset_name
+from pipelines.cli.pretrain_settings import SettingsFile
+from pipelines.data.listing import nameable_files, one_per_id
+from pipelines.io.errors import ConfigError
+from pipelines.settings.methods import PRETRAIN_SUFFIX
+from pipelines.video.video_files import IMAGES, input_files
+
+
+class Inputs(NamedTuple):
+    videos: Videos
+    are_photos: bool
+    are_numbered_images: bool  # They could be photos, or frames.
+
+    def describe_images(self, file: SettingsFile) -> str:
+        """Return what numbered images are taken for, and how to choose the other."""
+        key, count = f"datasets.{file.name}.photos", len(self.videos.files)
+        if self.are_photos:
+            other = f". If they are frames of videos, set {key} to false in {file.path}"
+            return f"The {count} images are read as photos{other * self.are_numbered_images}"
+        return (
+            f"The numbered images are read as frames, one video for each of {count} folders. If "
+            f"they are photos, set {key} to true in {file.path}"
+        )
+
+
+def find_inputs(folder: Path, method: str) -> Inputs:
+    """Return a folder's videos, or else its photos; its settings file may choose the latter.
+
+    By default, numbered images in subfolders are frames. Directly in the folder, as a camera saves
+    `IMG_0001.jpg`, they are photos for MoSI.
+    """
+    try:
+        videos = find_videos([folder])
+    except ConfigError:
+        if not folder.is_dir() or not (photos := _find_photos(folder)).files:
+            raise
+        return Inputs(photos, are_photos=True, are_numbered_images=False)
+    are_photos = False
+    if videos.is_selection and folder.is_dir() and not _has_legacy_settings(videos):
+        videos = Videos(folder, {".": "."}, is_listed=holds_working_folder(folder))
+        are_photos = method == "mosi"
+    name = dataset_name(videos.root, videos.is_listed, PRETRAIN_SUFFIX)
+    if dataset := SettingsFile.read(name).values.get("datasets", {}).get(name):
+        are_photos = bool(dataset.get("photos"))
+    are_numbered = all((videos.root / path).is_dir() for path in videos.files.values())
+    if are_photos:
+        videos = _find_photos(videos.root)._replace(is_listed=videos.is_listed)
+    return Inputs(videos, are_photos, are_numbered)
+
+
+def _find_photos(folder: Path) -> Videos:
+    paths = nameable_files(folder, IMAGES)[0]
+    if is_listed := holds_working_folder(folder):  # Trainings draw their batches into results/.
+        inputs = {*input_files(folder.resolve())}
+        paths = [path for path in paths if folder.resolve() / path in inputs]
+    return Videos(folder, one_per_id(paths)[0], is_listed)
+
+
+def _has_legacy_settings(videos: Videos) -> bool:
+    """Legacy (0.14): a folder of frames was the one listed video of the folder above it."""
+    name = dataset_name(videos.root, True, PRETRAIN_SUFFIX)
+    dataset = SettingsFile.read(name).values.get("datasets", {}).get(name, {})
+    return bool(dataset.get("files") == [*videos.files.values()])

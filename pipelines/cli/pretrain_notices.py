@@ -1,0 +1,85 @@
+"""What `motion pretrain` says about videos that it leaves out, and settings without an effect."""
+
+import logging
+from collections.abc import Sequence
+from pathlib import Path
+
+from pipelines.cli.extract_inputs import Videos
+from pipelines.cli.pretrain_schedules import Training
+from pipelines.cli.pretrain_settings import SEGMENT_SECONDS, WHOLE_FOLDER, SettingsFile
+from pipelines.data.manifest import ProbedVideo
+from pipelines.io.errors import ConfigError
+from pipelines.settings.sections import as_yaml, leaves
+from pipelines.video.probed_files import read_problems
+from pipelines.video.segments import recording_id
+
+log = logging.getLogger(__name__)
+
+NOTHING_LEFT_OUT = (
+    "No video is a copy of a test clip, or named like its group. Other footage of a test recording "
+    "can't be recognised, and would inflate the score: name it like its group, or remove it"
+)
+# A schedule with less than this share of its least steps learns nothing.
+USELESS_SHARE = 0.1
+# A video that is longer than this many segments is a recording, and no clip.
+MAX_SEGMENTS_OF_CLIP = 6
+
+
+def name_unreadable(file: SettingsFile, videos: Videos, probed: Sequence[ProbedVideo]) -> None:
+    usable = {recording_id(video.video_id) for video in probed}
+    tables = sorted(Path("results/data", file.name, "problems").glob("shard-*.parquet"))
+    problems = {recording_id(row.video_id): row for row in read_problems("probe_videos", *tables)}
+    for video_id, problem in problems.items():
+        if video_id not in usable and (name := videos.files.get(video_id.partition("/")[2])):
+            prefix = "" if name in problem.detail else f"{name}: "
+            log.warning(f"Left out: {prefix}{problem.detail}")
+
+
+def unread_edits(file: SettingsFile, method: str) -> list[str]:
+    """Return the keys of the user's preset that only other methods or a score would read."""
+    methods = file.resolved()[0]["leaderboard"] if file.is_scored else [method]
+    read = {key for name in methods for key in file.row(name).read_edits()}
+    written = dict(leaves(file.values.get("presets", {}).get(file.name, {})))
+    return [key for key in written if key not in ("base", *WHOLE_FOLDER, *read)]
+
+
+def name_rewritten(file: SettingsFile, method: str) -> None:
+    """Name the generated values that change, in case the user has edited them."""
+    values, usage = file.generated(), file.row(method).usage
+    for key, saved in SettingsFile.read(file.name).generated().items():
+        if values.get(key) != saved and usage.reads(key):
+            log.warning(
+                f"{key} is no longer {as_yaml(saved)}: each run fits it to the folder. To choose "
+                f"it yourself, set it in presets.{file.name}"
+            )
+
+
+def check_lengths(
+    file: SettingsFile, method: str, trainings: Sequence[Training], clips: Sequence[ProbedVideo]
+) -> None:
+    """Warn of short schedules, and refuse a useless one that the user has not asked for."""
+    short = [training for training in trainings if training.is_short]
+    for training in short:
+        if training.has_edited_length:
+            log.warning(
+                f"{training.key}.schedule.length is short; for this folder, we suggest at least "
+                f"{training.min_length} {training.recipe.schedule.unit}"
+            )
+    # Legacy (0.14): its files have neither fitted schedules nor segments.
+    inherited = [training for training in short if not training.has_edited_length]
+    remedy = f"For today's defaults, delete {file.path} and repeat the command with your options"
+    for training in inherited:
+        is_useless = training.num_steps < USELESS_SHARE * training.min_steps
+        if is_useless and not Path("results", f"{file.pool}_{method}", "model.pt").exists():
+            raise ConfigError(
+                f"{training.key}: expected at least {training.min_steps} steps, found "
+                f"{training.num_steps}. Set presets.{file.name}.{training.key}.schedule.length to "
+                f"{training.min_length}. Or: {remedy}"
+            )
+    faults = ["its schedule is too short for this folder"] if inherited else []
+    longest_seconds = max(clip.duration_seconds for clip in clips)
+    is_divided = "segment_seconds" in file.values["datasets"][file.name]
+    if not is_divided and longest_seconds > MAX_SEGMENTS_OF_CLIP * SEGMENT_SECONDS:
+        faults.append("it counts a long recording as one clip")
+    if faults:
+        log.warning(f"{file.path}: {', and '.join(faults)}. {remedy}, which trains again")

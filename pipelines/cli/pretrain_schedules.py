@@ -1,0 +1,125 @@
+"""How long the trainings of `motion pretrain` last on a folder, and how long they should."""
+
+import math
+from collections.abc import Iterator
+from fractions import Fraction
+from functools import cache
+from typing import NamedTuple
+
+import msgspec
+
+from pipelines.runner.offline import read_quietly
+from pipelines.settings.row_settings import RowSettings
+from pipelines.settings.sections import Section, at_path, is_known, is_within
+from pipelines.settings.training import RecipeConfig, ValidationConfig
+
+# No training gets fewer steps than in this preset, whose lengths were chosen for 873 clips,
+REFERENCE_PRESET = "laptop_pretraining"
+# nor fewer passes over its clips than this.
+MIN_EPOCHS = 5
+TEACHER, STUDENT = "training.motion_teacher", "training.self_training"
+
+
+class Training(NamedTuple):
+    """One of a method's trainings, on `num_clips` that are not held out."""
+
+    row: RowSettings
+    key: str  # of its recipe, such as `pretraining.mosi`
+    recipe: RecipeConfig
+    num_clips: int
+
+    @property
+    def num_steps(self) -> int:
+        return math.ceil(self.recipe.schedule.length * self._steps_per_unit)
+
+    @property
+    def num_epochs(self) -> float:
+        return self.num_steps * self.recipe.videos_per_step / self.num_clips
+
+    @property
+    def has_edited_length(self) -> bool:
+        return self._is_edited("length") or self._is_edited("unit")
+
+    @property
+    def min_steps(self) -> int:
+        if self.row.variant.preset.built_in == "smoke":
+            return 0
+        min_steps = math.ceil(MIN_EPOCHS * self.num_clips / self.recipe.videos_per_step)
+        reference, key = _reference_preset(), f"{self.key}.schedule.length"
+        return max(min_steps, at_path(reference, key)) if is_known(reference, key) else min_steps
+
+    @property
+    def is_short(self) -> bool:
+        return self.num_steps < self.min_steps
+
+    @property
+    def min_length(self) -> int:
+        """`min_steps` in the schedule's unit."""
+        return math.ceil(self.min_steps / self._steps_per_unit)
+
+    def lengthened(self) -> Section:
+        """Return the dotted keys that stretch the schedule, except those that the user has set."""
+        schedule, length = self.recipe.schedule, self.min_length
+        factor = length / schedule.length
+        values: Section = {
+            "length": length,
+            "warmup": round(factor * schedule.warmup),
+            "validate_every": round(factor * schedule.validate_every),
+        }
+        if schedule.decay == "step":
+            values["drops"] = [round(factor * drop) for drop in schedule.drops]
+        return {
+            f"{self.key}.schedule.{name}": value
+            for name, value in values.items()
+            if value and not self._is_edited(name)
+        }
+
+    def describe(self, num_stored_frames: int) -> str:
+        """Return its steps, and how often it sees the folder's clips and footage."""
+        text = (
+            f"{self.key}: {self.num_steps:,} steps of {self.recipe.videos_per_step} clips, which "
+            f"draws each of {self.num_clips:,} clips {_rounded(self.num_epochs)} times"
+        )
+        if self.key == TEACHER:  # It sees the labelled clips.
+            return text
+        values = at_path(self.row.values, self.key)
+        frames_per_draw = self.recipe.clips_per_video * values["clips"]["num_frames"]
+        if values.get("objective") == "mosi":
+            frames_per_draw = 1
+        frames_seen = self.num_steps * self.recipe.videos_per_step * frames_per_draw
+        return f"{text} and sees the footage {_rounded(frames_seen / num_stored_frames)} times"
+
+    @property
+    def _steps_per_unit(self) -> Fraction:
+        return self.recipe.schedule.steps_per_unit(self.num_clips, self.recipe.videos_per_step)
+
+    def _is_edited(self, name: str) -> bool:
+        return self.row.origin(f"{self.key}.schedule.{name}").is_edit
+
+
+def trainings_of(row: RowSettings, num_clips: int, num_labelled: int) -> Iterator[Training]:
+    """Yield a method's trainings in their order; a teacher only if there are labelled clips."""
+    keys = [key for key in row.usage.sections if is_within(key, ("pretraining", "training"))]
+    if TEACHER not in keys:
+        keys.reverse()  # A recipe is listed before the one that it starts from.
+    for key in keys:
+        values = at_path(row.values, key)
+        common = {name: values[name] for name in RecipeConfig.__struct_fields__}
+        recipe = msgspec.convert(common, RecipeConfig)
+        validation = ValidationConfig(**values.get("validation", row.values["validation"]))
+        held_out = validation.fraction
+        if key == STUDENT:
+            held_out = recipe.held_fraction(validation)
+        elif key != TEACHER and row.usage.disabled_by(f"{key}.validation.fraction"):
+            held_out = 0.0
+        if count := (num_labelled if key == TEACHER else num_clips):
+            yield Training(row, key, recipe, max(1, count - round(held_out * count)))
+
+
+@cache
+def _reference_preset() -> Section:
+    return read_quietly([])[1].presets.layered(REFERENCE_PRESET).unedited.values
+
+
+def _rounded(number: float) -> str:
+    return f"{number:,.0f}" if number >= 10 else f"{number:.2g}"

@@ -1,0 +1,53 @@
+"""What `motion pretrain --labelled` ends with: the score, and how to use the classifier."""
+
+import logging
+import math
+from pathlib import Path
+
+from pipelines.cli.arguments import print_line
+from pipelines.cli.pretrain_settings import SettingsFile
+from pipelines.evaluation.intervals import NORMAL_QUANTILE
+from pipelines.io.parquet import read_table
+from pipelines.io.system import command_line
+from pipelines.tables.counts_store import read_counts
+from pipelines.tables.gains import gain_lines
+from pipelines.tables.runs_store import RUNS_SCHEMA
+
+log = logging.getLogger(__name__)
+
+# With fewer, the 95 % margin of an accuracy can exceed ten points.
+MIN_TEST_CLIPS = 100
+
+
+def print_score(file: SettingsFile, method: str) -> None:
+    """Print a method's row of the finished leaderboard, and the commands that follow it."""
+    table, baseline = Path("results", f"{file.name}_leaderboard"), file.baseline(method)
+    target = file.resolved()[0]
+    baseline_title = "random initialisation" if baseline == "random" else f"the weights {baseline}"
+    (gain,) = gain_lines(read_counts(Path(f"{table}_counts.csv")), [(method, "top1", baseline)])
+    runs = read_table(Path(f"{table}_runs.parquet"), RUNS_SCHEMA, "build_table")
+    runs = runs[runs["method"] == method]
+    num_tested = int(runs.drop_duplicates("split")["num_videos"].sum())
+    interval = "one seed gives no interval"
+    if gain["low"] != "":
+        interval = f"95 % interval {gain['low']} to {gain['high']}"
+    print_line(
+        f"Top-1 after fine-tuning, on {num_tested} test clips: {gain['row_mean']} %, and "
+        f"{gain['baseline_mean']} % from {baseline_title}. Gain: {gain['effect']} points "
+        f"({interval})"
+    )
+    if num_tested < MIN_TEST_CLIPS:
+        # Half the width of the Wilson interval of 50 %.
+        margin = 50 * NORMAL_QUANTILE / math.sqrt(num_tested + NORMAL_QUANTILE**2)
+        log.warning(
+            f"{num_tested} test clips are few: by chance alone, such an accuracy can be off by "
+            f"{margin:.0f} points, or more if clips share a recording. Label more clips before you "
+            "rely on it"
+        )
+    model = f"{file.pool}_{method}_classifier"
+    clips = file.settings.datasets[target["dataset"]]["root"]
+    print_line("To classify clips with the fine-tuned network of the first seed:")
+    print_line(f"  {command_line(['motion', 'export', runs['model'].iloc[0], '-o', model])}")
+    print_line(f"  motion predict {model} NEW_CLIPS")
+    print_line("Compare it with this baseline, which needs no pretraining:")
+    print_line(f"  {command_line(['motion', 'train', clips])}")

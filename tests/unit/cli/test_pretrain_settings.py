@@ -1,0 +1,231 @@
+"""The settings file of `motion pretrain`: schedules, edits, photos and files of release 0.14."""
+
+import logging
+import os
+import random
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+import yaml
+
+from pipelines.cli import pretrain_notices
+from pipelines.cli.extract_inputs import Videos
+from pipelines.cli.pretrain_inputs import find_inputs
+from pipelines.cli.pretrain_schedules import MIN_EPOCHS, trainings_of
+from pipelines.cli.pretrain_settings import SettingsFile, fitted, for_few_videos, read_file
+from pipelines.costs.work import TypicalVideo
+from pipelines.io.errors import ConfigError
+from pipelines.plan.exports import export_network
+from pipelines.plan.ignored_edits import describe_ignored_edits
+from pipelines.plan.plan import Plan
+from pipelines.settings.methods import PAPER_METHODS
+from pipelines.settings.sections import at_path, leaves, nested
+from tests.papers import ROOT
+from tests.unit.plan.test_edits import other_value
+
+NAME, VIDEOS = "videos_pretrain", Videos(Path("videos"), {})
+CLIP, RECORDING = TypicalVideo(250, 25, 24, 32), TypicalVideo(90_000, 25, 24, 32)
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("videos/1", *(f"clips/{label}/{day}/1" for label in "ab" for day in "wxyz")):
+        Path(name).parent.mkdir(parents=True)
+        Path(f"{name}.mp4").write_text(name)
+
+
+def after_a_run(method, num_clips, preset="", labelled=None):
+    file = read_file(VIDEOS, method, labelled, preset)
+    file = for_few_videos(file, method, num_clips)[0]
+    file = fitted(file, num_clips, 40) if file.is_fitted else file
+    file.save()
+    return file
+
+
+def edit(changes):
+    SettingsFile.read(NAME).changed({"presets": {NAME: nested(changes)}}).save()
+
+
+def trainings(file, method, num_clips):
+    return [*trainings_of(file.row(method), num_clips, 40)]
+
+
+def write_released_file(base):
+    values = {
+        "datasets": {NAME: {"root": "videos", "labels": "none"}},
+        "presets": {NAME: {"base": base, "frames": {"max_frames": None}}},
+        "targets": {NAME: {"preset": NAME}},
+    }
+    Path(f"{NAME}.yaml").write_text(yaml.safe_dump(values))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("num_clips", [8, 200, 2000, 20_000])
+def test_no_preset_trains_less_than_the_default(num_clips):
+    def samples(training):
+        return training.num_steps * training.recipe.videos_per_step
+
+    files = [after_a_run("mosi", num_clips, name) for name in ("", "gpu", "paper", "cpu")]
+
+    for method in PAPER_METHODS:
+        for default, gpu, *others in zip(
+            *(trainings(file, method, num_clips) for file in files), strict=True
+        ):
+            assert samples(gpu) >= samples(default)
+            for training in (default, gpu, *others):
+                assert training.num_steps >= 200
+                assert training.num_epochs >= MIN_EPOCHS
+                training.recipe.schedule.check(training.key)
+
+
+def test_the_papers_schedules_stay_at_the_papers_size():
+    assert fitted(read_file(VIDEOS, "mosi", None, "paper"), 9537, 9537).generated() == {}
+
+
+def test_a_lengthened_schedule_keeps_its_shape_and_an_edited_one_its_length(caplog):
+    lengthened = trainings(after_a_run("video_la_idt", 200, "paper"), "video_la_idt", 200)[1]
+    edit({f"{lengthened.key}.schedule.length": 300})
+
+    file = after_a_run("video_la_idt", 200)
+    edited = trainings(file, "video_la_idt", 200)[1]
+    pretrain_notices.check_lengths(file, "video_la_idt", [edited], [CLIP])
+
+    schedule = lengthened.recipe.schedule
+    assert (lengthened.num_steps, schedule.length, schedule.drops) == (3000, 3840, (3072, 3648))
+    assert edited.recipe.schedule.length == 300
+    assert "3840" in caplog.text
+
+
+def test_an_edit_of_a_generated_value_is_named(caplog):
+    key = "pretraining.mosi.schedule.length"
+    after_a_run("mosi", 8, "paper").changed(
+        {"presets": {f"{NAME}_fitted": nested({key: 7})}}
+    ).save()
+
+    pretrain_notices.name_rewritten(fitted(read_file(VIDEOS, "mosi", None, ""), 8, 0), "mosi")
+
+    assert key in caplog.text
+
+
+@pytest.mark.parametrize("base", ["gpu", "paper"])
+def test_a_released_file_keeps_its_schedule_and_learns_of_the_new_one(base, caplog):
+    write_released_file(base)
+    before = trainings(SettingsFile.read(NAME), "mosi", 3)
+    Path("results/videos_mosi").mkdir(parents=True)
+    Path("results/videos_mosi/model.pt").touch()
+
+    file = after_a_run("mosi", 3, base)
+    pretrain_notices.check_lengths(file, "mosi", trainings(file, "mosi", 3), [RECORDING])
+
+    assert trainings(file, "mosi", 3)[0].recipe == before[0].recipe
+    assert [record.levelno for record in caplog.records] == [logging.WARNING]
+
+
+def test_a_released_file_starts_no_training_of_two_steps():
+    write_released_file("paper")
+    file = after_a_run("mosi", 3)
+
+    with pytest.raises(ConfigError, match=r"pretraining\.mosi\.schedule\.length"):
+        pretrain_notices.check_lengths(file, "mosi", trainings(file, "mosi", 3), [RECORDING])
+
+
+def planned(file, method):
+    """Return the path of the network that a file trains, and the notices of its edits."""
+    plan = Plan(file.settings, ROOT / "workflow/tables")
+    model = export_network(plan, "videos", method).made_from["model"]
+    unread = pretrain_notices.unread_edits(file.without_generated(), method)
+    return model, "\n".join([*describe_ignored_edits(plan), *unread])
+
+
+@pytest.mark.parametrize("method", PAPER_METHODS)
+def test_the_manuals_flip_reaches_every_recipe(method):
+    labelled = Path("clips") if method == "motionfit" else None
+    before, _ = planned(after_a_run(method, 1000, labelled=labelled), method)
+    edit({"clips.horizontal_flip": False})
+
+    file = after_a_run(method, 1000)
+
+    model, notices = planned(file, method)
+    if method == "mosi":  # It never flips.
+        assert (model, "horizontal_flip" in notices) == (before, True)
+        return
+    assert not notices
+    for training in trainings(file, method, 1000):
+        recipe = at_path(file.resolved()[1], training.key)
+        assert not recipe.get("clips", file.resolved()[1]["clips"])["horizontal_flip"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("method", PAPER_METHODS)
+def test_an_edit_changes_the_network_or_is_refused_or_named(method):
+    """`ALL_EDITS=1` tries every setting that the method reads."""
+    file = after_a_run(method, 1000, labelled=Path("clips") if method == "motionfit" else None)
+    before, notices = planned(file, method)
+    usage, silent = file.row(method).usage, []
+    edits = [
+        (key, other_value(key, value))
+        for key, value in leaves(file.resolved()[1])
+        if not key.startswith("tables")
+    ]
+    edits = [(key, value) for key, value in edits if value != at_path(file.resolved()[1], key)]
+    if method == "motionfit":  # They change its score, which the sweep of the tables checks.
+        edits = [edit for edit in edits if not edit[0].startswith("evaluation.")]
+    rng, read = random.Random(method), [edit for edit in edits if usage.reads(edit[0])]
+    if "ALL_EDITS" in os.environ:
+        edits = read + rng.sample(edits, 40)
+    else:
+        edits = rng.sample(read, 8) + rng.sample(edits, 4)
+
+    for key, value in edits:
+        edited = file.without_generated().changed({"presets": {NAME: nested({key: value})}})
+        try:
+            model, text = planned(fitted(for_few_videos(edited, method, 1000)[0], 1000, 40), method)
+        except ConfigError:
+            continue
+        if model == before and key not in text:
+            silent.append(key)
+
+    assert (notices, silent) == ("", [])
+
+
+def test_published_weights_are_the_baseline_and_added_rows_stay():
+    file = after_a_run("mosi", 1000, labelled=Path("clips"))
+    file.changed({"targets": {NAME: {"leaderboard": ["random", "mosi", "vcop"]}}}).save()
+    weights = {"path": "k400.pth", "layout": "torchvision"}
+    edit({"weights.kinetics": weights, "pretraining.video_ir_warmup.init_from": "kinetics"})
+
+    rows = [
+        after_a_run(method, 1000).resolved()[0]["leaderboard"]
+        for method in ("video_la_idt", "modist")
+    ]
+
+    assert rows[0] == ["kinetics", "video_la_idt", "vcop"]
+    assert rows[1] == ["random", "modist", "kinetics", "vcop"]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "method", "are_photos", "are_numbered"),
+    [
+        ("pool/IMG_{}.jpg", "mosi", True, True),
+        ("pool/IMG_{}.jpg", "modist", False, True),
+        ("pool/{}/cat.png", "modist", True, False),
+        ("pool/day/{}.jpg", "mosi", False, True),
+    ],
+)
+def test_images_are_photos_or_frames_until_the_file_says_otherwise(
+    pattern, method, are_photos, are_numbered
+):
+    for number in range(8):
+        Path(pattern.format(number)).parent.mkdir(parents=True, exist_ok=True)
+        cv2.imwrite(pattern.format(number), np.zeros((8, 8, 3), np.uint8))
+
+    inputs = find_inputs(Path("pool"), method)
+    file = read_file(inputs.videos, method, None, "", not are_photos)
+    file.save()
+
+    assert (file.name, *inputs[1:]) == ("pool_pretrain", are_photos, are_numbered)
+    assert len(inputs.videos.files) == (8 if are_photos else 1)
+    assert find_inputs(Path("pool"), method).are_photos == (not are_photos or not are_numbered)

@@ -4,19 +4,21 @@ import io
 import math
 from collections.abc import Generator, Sequence
 from contextlib import closing, suppress
-from itertools import takewhile
+from itertools import pairwise, takewhile
 from pathlib import Path
 
 import numpy as np
 from PIL import Image
 
 from pipelines.io.errors import UnreadableVideoError
+from pipelines.video.container import video_seconds
 from pipelines.video.decoding import FrameArray, TimedFrame, VideoReader, resized
 
 NUM_FRAMES = 12
-# Maximum duration covered by a preview; longer videos are truncated.
-MAX_SECONDS = 8.0
+MAX_SECONDS = 8.0  # of `first_frames`
 READ_FPS = 12.5
+# Longer intervals are sampled by seeking, instead of being decoded whole.
+MAX_DECODED_SECONDS = 20.0
 QUALITY = 60
 # WebP compression effort; 3 takes twice as long and saves 7 %.
 EFFORT = 2
@@ -27,10 +29,19 @@ def film_strip(
 ) -> bytes:
     """Return a WebP sprite sheet of `NUM_FRAMES` frames, or b"" if none can be decoded.
 
-    Frames are letterboxed to `size` (height, width). `start` and `end` select an interval in
-    seconds.
+    The frames span the whole video, or the interval from `start` to `end` in seconds. They are
+    letterboxed to `size` (height, width).
     """
-    frames = first_frames(path, min(size), start, end)
+    try:
+        last = video_seconds(path) if end == math.inf else end
+    except UnreadableVideoError:
+        return b""
+    if last - start > MAX_DECODED_SECONDS:
+        slots = pairwise(np.linspace(start, last, NUM_FRAMES + 1).tolist())
+        stills = (still_within(path, min(size), *slot) for slot in slots)
+        frames = [frame.pixels for frame in stills if frame]
+    else:
+        frames = _frames_within(path, min(size), start, min(end, start + MAX_DECODED_SECONDS))
     if not frames:
         return b""
     return encode_strip([frames[index] for index in spread(len(frames))], size)
@@ -40,7 +51,10 @@ def first_frames(
     path: Path, short_side_px: int, start: float = 0.0, end: float = math.inf
 ) -> list[FrameArray]:
     """Return the decodable frames of up to `MAX_SECONDS` from `start`."""
-    end = min(end, start + MAX_SECONDS)
+    return _frames_within(path, short_side_px, start, min(end, start + MAX_SECONDS))
+
+
+def _frames_within(path: Path, short_side_px: int, start: float, end: float) -> list[FrameArray]:
     frames = frames_from(path, short_side_px, start, READ_FPS, earliest=start)
     early = takewhile(lambda frame: frame.seconds < end, frames)
     return [frame.pixels for frame in early]
@@ -75,7 +89,7 @@ def still(path: Path, short_side_px: int, seconds: float) -> FrameArray | None:
 
 
 def still_within(path: Path, short_side_px: int, start: float, end: float) -> TimedFrame | None:
-    """Return a frame of an interval in seconds: its last keyframe, or else its first frame."""
+    """Return a frame of an interval in seconds: a late keyframe, or else its first frame."""
     with closing(frames_from(path, short_side_px, end, earliest=start)) as frames:
         return next(frames, None)
 

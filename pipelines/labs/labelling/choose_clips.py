@@ -91,7 +91,9 @@ def main(args: ChooseClips) -> None:
         ),
         "classes": sorted({str(video.label) for video in labelled}),
         "rows": [
-            {**row, "label": typed.get(file, ""), "film": clips.shown(key)["film"]}
+            clips.shown(
+                key, **row, label=typed.get(file, ""), seconds=clips.videos[key].duration_seconds
+            )
             for row, key, file in zip(rows, keys, files, strict=True)
         ],
         "shape": f"{clips.size[1]} / {clips.size[0]}",

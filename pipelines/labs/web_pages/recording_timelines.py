@@ -24,13 +24,7 @@ from pipelines.labs.web_pages.ethogram import (
 )
 from pipelines.reports.clips import encoded, rendered
 from pipelines.video.decoding import TimedFrame
-from pipelines.video.film_strip import (
-    MAX_SECONDS,
-    NUM_FRAMES,
-    encode_strip,
-    film_strip,
-    still_within,
-)
+from pipelines.video.film_strip import NUM_FRAMES, encode_strip, film_strip, still_within
 from pipelines.video.tracker_names import is_track_file
 
 STILL_SIZE = (135, 240)  # height, width in px
@@ -93,14 +87,10 @@ def _read_still_of_parts(parts: Sequence[PlacedVideo], slot: Span) -> TimedFrame
     middle = sum(slot) / 2
     video, begin, end = next(part for part in parts if middle <= part.end)
     within_part = max(slot[0], begin) - begin, min(slot[1], end) - begin
-    seconds, pixels = _read_still(Path(video), STILL_SIZE, within_part)
+    black = TimedFrame(within_part[0], np.zeros((*STILL_SIZE, 3), np.uint8))
+    # Prefer a keyframe, which is much faster to decode than a frame at an exact time.
+    seconds, pixels = still_within(Path(video), min(STILL_SIZE), *within_part) or black
     return TimedFrame(begin + seconds, pixels)
-
-
-def _read_still(video: Path, size: tuple[int, int], slot: Span) -> TimedFrame:
-    """Prefer a keyframe, which is much faster to decode than a frame at an exact time."""
-    black = TimedFrame(slot[0], np.zeros((*size, 3), np.uint8))
-    return still_within(video, min(size), *slot) or black
 
 
 def _bar(event: Event | DetectedEvent, seconds: float, classes: Sequence[str]) -> dict[str, object]:
@@ -122,14 +112,7 @@ def film(video: Path, name: str, event: Event | DetectedEvent, caption: str) -> 
     """Return an animated preview of a whole event, with its caption and location."""
     margin = max(0.0, MIN_PREVIEW_SECONDS - (event.end - event.start)) / 2
     start, end = max(0.0, event.start - margin), event.end + margin
-    if is_track_file(video):
-        strip = b""
-    elif end - start <= MAX_SECONDS:
-        strip = film_strip(video, PREVIEW_SIZE, start, end)
-    else:
-        slots = pairwise(np.linspace(start, end, NUM_FRAMES + 1).tolist())
-        frames = [_read_still(video, PREVIEW_SIZE, slot).pixels for slot in slots]
-        strip = encode_strip(frames, PREVIEW_SIZE)
+    strip = b"" if is_track_file(video) else film_strip(video, PREVIEW_SIZE, start, end)
     where = ", ".join(filter(None, [name, event.subject, when(event)]))
     return {"film": encoded(strip), "what": caption, "where": where}
 

@@ -51,12 +51,15 @@ def greys(num: int, size: tuple[int, int] = (48, 64), step: int = 2) -> list[np.
     return [np.full((*size, 3), step * number, np.uint8) for number in range(num)]
 
 
-def write_moving_square(path: Path, numbers: Iterable[int], positions: Iterable[int]) -> Path:
+def write_moving_square(
+    path: Path, numbers: Iterable[int], positions: Iterable[int], gop_size: int = 12
+) -> Path:
     """A square on a circle, which `positions` divide into 80; `numbers` count frames at 10 fps."""
     path.parent.mkdir(parents=True, exist_ok=True)
     with av.open(str(path), "w") as file:
         stream = file.add_stream("mpeg4", rate=10, width=96, height=64, options=dict(EXACT))
         stream.codec_context.max_b_frames = 0 if path.suffix == ".avi" else 2
+        stream.codec_context.gop_size = gop_size
         for number, position in zip(numbers, positions, strict=True):
             angle = 2 * np.pi * position / 80
             left, top = round(40 + 22 * np.cos(angle)), round(24 + 22 * np.sin(angle))

@@ -15,7 +15,7 @@ from pipelines.io.errors import UnreadableVideoError, check_memory
 from pipelines.io.file_identity import file_key
 from pipelines.video.media import MAX_FRAME_PIXELS, MediaFile, video_streams
 from pipelines.video.picture import Orientation, displayed_size, orientation_of
-from pipelines.video.times import LONGEST_PAUSE, Clock, ShownFrames
+from pipelines.video.times import LONGEST_PAUSE, ROUNDING, Clock, ShownFrames
 
 # Without these limits, a crafted file of a few kB can take hours. They count frames and pixels
 # rather than time, so that slow and fast machines accept the same videos.
@@ -57,6 +57,7 @@ class VideoContainer:
         self._file = MediaFile(path, is_header_only)
         self._has_fields = False
         self._shown = ShownFrames(1, 1)
+        self._resumed: Iterator[av.VideoFrame] | None = None  # the frames after a `seek`
         try:
             self._container = self._file.open()
             self._stream = self._video_stream()
@@ -148,7 +149,8 @@ class VideoContainer:
 
     def frames(self) -> Iterator[av.VideoFrame]:
         """Yield decoded frames, skipping those that cannot be decoded."""
-        return self._frames_of(self._packets())
+        resumed, self._resumed = self._resumed, None
+        return resumed or self._frames_of(self._packets())
 
     def frames_from(self, seconds: float) -> tuple[list[float | None], Iterator[av.VideoFrame]]:
         """Start decoding at a keyframe before a time; unlike `seek`, account for every frame.
@@ -176,7 +178,7 @@ class VideoContainer:
 
     def _keyframe_before(self, seconds: float) -> int | None:
         self._reopen()
-        self.seek(seconds)
+        self._skip_about(seconds)
         keyframes = (packet for packet in self._first_packets(NUM_TIMED) if packet.is_keyframe)
         return next(map(self._stamp, keyframes), None)
 
@@ -203,29 +205,59 @@ class VideoContainer:
         return Clock(self.fps, self._has_jumps, start, is_even=self._is_avi)
 
     def seek(self, seconds: float) -> float:
-        """Seek to shortly before a time, or to the start if seeking is unreliable.
+        """Make `frames` begin with a keyframe at or before a time, or else at the start.
 
-        Returns the timestamp of the video's first frame, which is the origin of `seconds`.
+        Call before reading a frame. Returns the timestamp of the video's first frame, which is the
+        origin of `seconds`.
         """
-        first = next((frame.time for frame in self.frames()), None)
-        is_joined = self._has_jumps and abs(self.seconds - self._declared()[1]) > LONGEST_STEP
-        try:
-            if first is not None and not is_joined:
-                self._container.seek(round((first + seconds) * av.time_base))
-                return first
-        except av.FFmpegError:
-            check_memory(self._path)
+        first, margin = self._next_stamp(), 0.0
+        # FFmpeg can land too late: by a keyframe interval in MPEG streams, which have no index,
+        # and by a few frames with B-frames. So check the first frame, and back off exponentially.
+        while first is not None and margin < seconds and not self._is_joined:
+            if self._try_seek(first + seconds - margin):
+                frames = self._frames_from_keyframe()
+                frame = next(frames, None)
+                if frame and frame.time is not None and frame.time <= first + seconds + ROUNDING:
+                    self._resumed = chain([frame], frames)
+                    return first
+            margin = max(1.0, 2 * margin)
         self._reopen()
         return first or 0.0
 
+    def _frames_from_keyframe(self) -> Iterator[av.VideoFrame]:
+        packets = self._packets()
+        if self._has_jumps:
+            # The first packet may be the tail of a frame, with the next one's timestamp. Packets
+            # without a position have none stored, and FFmpeg would extrapolate from that one.
+            packets = dropwhile(lambda pair: pair[0].pos is None, islice(packets, 1, None))
+        return self._frames_of(dropwhile(lambda pair: not pair[0].is_keyframe, packets))
+
+    def _skip_about(self, seconds: float) -> None:
+        """Seek to about `seconds` after the next frame, or to the start if that is impossible."""
+        stamp = self._next_stamp()
+        if stamp is None or self._is_joined or not self._try_seek(stamp + seconds):
+            self._reopen()
+
+    def _next_stamp(self) -> float | None:
+        return next((frame.time for frame in self.frames()), None)
+
+    def _try_seek(self, stamp: float) -> bool:
+        try:
+            self._container.seek(round(stamp * av.time_base))
+        except av.FFmpegError:
+            check_memory(self._path)
+            return False
+        return True
+
     def spread_frames(self, num: int) -> Iterator[av.VideoFrame]:
-        """Yield about `num` evenly spaced frames, or all frames of a short video."""
+        """Yield about `num` frames from all over the video, or all frames of a short one."""
         if self.num_declared <= num:
             yield from self.frames()
             return
         _, seconds = self._declared()
         for number in range(num):
-            self.seek(number * seconds / num)
+            # The distances add up, but cached features depend on which frames these are.
+            self._skip_about(number * seconds / num)
             yield from islice(self.frames(), 1)
 
     def check_complete(self, num_frames: int) -> None:
@@ -274,6 +306,11 @@ class VideoContainer:
     @property
     def _has_jumps(self) -> bool:
         return Flags.ts_discont in Flags(self._container.format.flags)
+
+    @property
+    def _is_joined(self) -> bool:
+        """Whether the timestamps restart or jump, so that they can't be sought."""
+        return self._has_jumps and abs(self.seconds - self._declared()[1]) > LONGEST_STEP
 
     def _video_stream(self) -> av.VideoStream:
         """Select the main video stream, ignoring cover art, and make decoding single-threaded."""
@@ -381,11 +418,16 @@ class VideoContainer:
 
     def _decoded(self, packet: "Packet | None") -> list[av.VideoFrame]:
         try:
-            return self._stream.decode(packet)
+            frames = self._stream.decode(packet)
         except (av.FFmpegError, MemoryError):
             check_memory(self._path)
             self._shown.num_lost += 1
             return []
+        if self._is_avi:
+            # AVI has no timestamps. Use the position of the packet that completed the frame.
+            for frame in frames:
+                frame.pts = frame.dts
+        return frames
 
     def _check_limits(self, num_frames: int, num_pixels: int) -> None:
         if num_frames > MAX_FRAMES or num_pixels > MAX_PIXELS:

@@ -157,7 +157,7 @@ class VideoReader:
         self.fps = self.recorded_fps / self._thinning.step
 
     def skip_to(self, seconds: float, earliest: float = 0.0) -> None:
-        """Seek to shortly before a time. Call before reading the first frame.
+        """Begin with a keyframe at or before a time. Call before reading the first frame.
 
         Frames before `earliest` seconds are dropped, which saves converting them.
         """

@@ -77,6 +77,7 @@ class ShownFrames:
         self._fps, self._unit = fps, unit
         self._has_jumps, self._has_fields = has_jumps, has_fields
         self._has_key = False
+        self._key_stamp: int | None = None  # of the first keyframe, even if an edit list hides it
         self._stamps: list[int | None] = []
         self._presentation_stamps: list[int | None] = []
         self._num_repeats = self._last_duration = self.num_lost = 0
@@ -84,7 +85,7 @@ class ShownFrames:
     def add(self, packet: "av.Packet[av.VideoStream]", num_repeats: int) -> None:
         """Record the next packet, preceded by `num_repeats` repeats of the previous frame."""
         if not self._has_key and packet.is_keyframe:
-            self._has_key = True
+            self._has_key, self._key_stamp = True, packet.pts
             self._stamps.clear()
             self._presentation_stamps.clear()
             self._num_repeats = self.num_lost = 0
@@ -104,9 +105,9 @@ class ShownFrames:
     def stamps_before(self, limit: int | None) -> list[int]:
         """Return the sorted presentation timestamps below a limit; none if any is missing."""
         stamps = [stamp for stamp in self._presentation_stamps if stamp is not None]
-        if limit is None or len(stamps) < len(self._stamps):
+        if limit is None or self._key_stamp is None or len(stamps) < len(self._stamps):
             return []
-        return sorted(stamp for stamp in stamps if stamps[0] <= stamp < limit)
+        return sorted(stamp for stamp in stamps if self._key_stamp <= stamp < limit)
 
     def frame_seconds(self) -> list[float]:
         """Return each frame's time in presentation order."""

@@ -72,6 +72,7 @@ def clips_tutorial(browser: Browser, folder: Path) -> None:
     motion(folder, "predict results/clips_model new_clips/")
     with labelling_interface(browser, folder, "clips/"):
         browser.wait_for("document.getElementById('guess').textContent")
+        browser.wait_for("document.getElementById('position').value > 10")
         save(browser, "clips_labelling")
 
 

@@ -20,13 +20,16 @@ from pipelines.io.system import command_line
 from pipelines.labs.labelling.active_learning import Answer, Described, Learned, change, learn
 from pipelines.labs.labelling.labelled_clips import ClipFolder, labelled_elsewhere
 from pipelines.labs.labelling.local_server import OPENING, Handler, as_json, decoded, serve
+from pipelines.labs.labelling.sprite_sheets import LAYOUTS, MAX_FPS, SpriteSheets
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
+from pipelines.labs.tracks.recording_times import recording_length
 from pipelines.reports.clips import rendered
 from pipelines.video.film_strip import film_strip
 
 PREVIEW_SIZE = (324, 432)  # height and width of a preview in px
 # Previews cached in memory, about 100 kB each.
 MAX_PREVIEWS = 500
+MAX_OPEN_CLIPS = 4  # Each holds a decoder and its sprite sheets.
 # During feature extraction, retrain the classifier each time this many more clips are ready.
 CLIPS_AT_ONCE = 20
 
@@ -48,9 +51,17 @@ class Labelling:
         self._has_new = threading.Event()
         self._lock = threading.Lock()
         self.film = lru_cache(MAX_PREVIEWS)(self._film)
+        self.open_clip = lru_cache(MAX_OPEN_CLIPS)(self._open_clip)
 
     def _film(self, number: int) -> bytes:
         return film_strip(self.clips[number].path, PREVIEW_SIZE)
+
+    def _open_clip(self, number: int) -> tuple[dict[str, object], SpriteSheets]:
+        """Return what the player must know of a clip, and its sheets."""
+        path, layout = self.clips[number].path, LAYOUTS[0]
+        seconds, fps = recording_length(path)
+        fps = min(fps, MAX_FPS)
+        return {"seconds": seconds, "fps": fps, **layout._asdict()}, SpriteSheets(path, fps, layout)
 
     def give(self, number: int, label: str) -> None:
         """Save a label ("" removes it) and schedule retraining."""
@@ -142,6 +153,14 @@ def label_handlers(labelling: Labelling, title: str) -> dict[str, Handler]:
             rendered(Path(__file__).with_name("label_clips.html"), content), mimetype="text/html"
         )
 
+    def media(number: int) -> Response:
+        check_clip(number)
+        return as_json(labelling.open_clip(number)[0])
+
+    def sheet(number: int, index: int) -> Response:
+        check_clip(number)
+        return Response(labelling.open_clip(number)[1].sheet(0, index), mimetype="image/jpeg")
+
     def film(number: int) -> Response:
         check_clip(number)
         return Response(labelling.film(number), mimetype="image/webp")
@@ -167,6 +186,8 @@ def label_handlers(labelling: Labelling, title: str) -> dict[str, Handler]:
     return {
         "GET ": page,
         "GET film/<int:number>": film,
+        "GET media/<int:number>": media,
+        "GET sheet/<int:number>/<int:index>": sheet,
         "GET state": state,
         "POST label": label,
         "POST different": different,

@@ -1,15 +1,18 @@
 """The folder of clips that the labelling interface shows, and its table."""
 
+import logging
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.data.listing import nameable_files
+from pipelines.data.own.class_folders import check_is_not_above, clips_in_folders
 from pipelines.data.own.csv_adapter import annotated_recordings, table_path
 from pipelines.data.own.manual_labels import prepare_table, set_label
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.data.own.split_record import SplitRecord, read_record, write_record
+from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
 from pipelines.labs.annotations.annotation_table import COLUMNS, is_generated, read_annotations
@@ -18,7 +21,9 @@ from pipelines.labs.labelling.active_learning import Described
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.settings.datasets import CsvOptions
 from pipelines.settings.values import MOTION_HEIGHT
-from pipelines.video.video_files import path_cell, path_from
+from pipelines.video.video_files import path_from
+
+log = logging.getLogger(__name__)
 
 # Maximum number of clips whose features (0.3 MB each) are extracted, labelled ones first.
 MAX_DESCRIBED = 2000
@@ -51,7 +56,7 @@ class ClipFolder:
         if not files and not pool:
             raise ConfigError(f"{root}: expected videos, found none")
         prepare_table(root, self.table, [unlabelled] if unlabelled else [])
-        self._keep_table(files)
+        self._keep_table(files, has_pool=bool(pool))
         self._groups = {
             clip: row.get("group") or clip
             for clip, row in read_annotations(root, self.table).by_clip().items()
@@ -60,7 +65,7 @@ class ClipFolder:
         self._paths = sorted({*files, *in_table, *pool})
         self.clips = [Clip(pool.get(path, path), root / path) for path in self._paths]
 
-    def _keep_table(self, files: Sequence[str]) -> None:
+    def _keep_table(self, files: Sequence[str], has_pool: bool) -> None:
         """Create or update a generated table as training does; leave a user's own table alone."""
         if self.table.exists() and not is_generated(self.table):
             return
@@ -72,12 +77,36 @@ class ClipFolder:
             options["recording"] = read_record(self._root, self.table).recording
             name = self._root.resolve().name
             update_annotations(name, {"adapter": "csv", **options})
-        if not self.table.exists():
-            rows = {path: {"video": path_cell(path), "label": ""} for path in sorted(files)}
-            record = SplitRecord()
-            record.add(rows, rows)
-            write_csv_rows(self.table, COLUMNS, rows.values())
-            write_record(self.table, record, COLUMNS)
+        if not self.table.exists() or not read_record(self._root, self.table).splits:
+            update_file(self.table, lambda: self._add_without_splits(files, has_pool))
+
+    def _add_without_splits(self, files: Sequence[str], has_pool: bool) -> None:
+        """Add the clips that the table lacks, with the classes of their folders."""
+        table = read_annotations(self._root, self.table) if self.table.exists() else None
+        record = read_record(self._root, self.table) if table else SplitRecord()
+        rows = table.by_clip() if table else {}
+        known = rows | record.rows
+        folder = clips_in_folders(self._root, files, self._options, record.class_folder, known)
+        new = {path: row for path, row in folder.rows.items() if path not in known}
+        if table and not new:
+            return
+        labels = {row["label"] for row in folder.rows.values()}
+        # A folder that holds every clip, such as raw/, leaves none to label.
+        has_classes = has_pool or len(labels) > 1
+        try:
+            check_is_not_above(self._root, folder.rows if folder.class_folder == 1 else [])
+        except ConfigError:
+            has_classes = False
+        if not has_classes and any(labels):
+            log.warning("Folder %s is not taken for a class: its clips have no label", max(labels))
+            new = {path: {"video": row["video"], "label": ""} for path, row in new.items()}
+        record.add(new, new)
+        record.class_folder = folder.class_folder
+        columns = table.columns if table else COLUMNS
+        written = table.changed(rows | new) if table else new.values()
+        check_unedited(self.table, table.form.digest if table else "")
+        write_csv_rows(self.table, columns, written, table.form if table else None)
+        write_record(self.table, record, columns)
 
     def read_labels(self) -> dict[int, str]:
         rows = read_annotations(self._root, self.table).by_clip()

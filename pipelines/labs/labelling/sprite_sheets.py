@@ -2,7 +2,6 @@
 
 import threading
 from collections.abc import Iterator
-from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
@@ -44,12 +43,17 @@ class SpriteSheets:
         self._next: TimedFrame | None = None
         self._now: FrameArray | None = None
         self._follows = (0, -1)  # (doublings, number) of the sheet at the decoder's position
-        self._cached = lru_cache(MAX_SHEETS)(self._sheet)
+        # An `lru_cache` of a method is a reference cycle, which would keep the decoder in memory.
+        self._cached: dict[tuple[int, int], bytes] = {}
 
     def sheet(self, doublings: int, number: int) -> bytes:
         """Return sheet `number` as JPEG, for a playback speed of 2**doublings."""
         with self._lock:
-            return self._cached(doublings, number)
+            key = doublings, number
+            self._cached[key] = self._cached.pop(key, None) or self._sheet(*key)
+            if len(self._cached) > MAX_SHEETS:
+                del self._cached[next(iter(self._cached))]
+            return self._cached[key]
 
     def _sheet(self, doublings: int, number: int) -> bytes:
         fps, times = (

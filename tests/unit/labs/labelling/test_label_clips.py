@@ -5,6 +5,7 @@ import json
 import signal
 import subprocess
 import sys
+import weakref
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
@@ -14,11 +15,12 @@ import pytest
 
 from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.errors import ConfigError
-from pipelines.labs.labelling.label_clips import Labelling, label_handlers
+from pipelines.labs.labelling.label_clips import MAX_OPEN_CLIPS, Labelling, label_handlers
 from pipelines.labs.labelling.labelled_clips import ClipFolder
 from pipelines.labs.labelling.playlist import open_annotations
 from pipelines.settings.datasets import CsvOptions
 from tests.browser import Browser
+from tests.films import write_film
 from tests.unit.labs.labelling.conftest import WORD, write_clip
 
 
@@ -101,16 +103,104 @@ def test_a_key_or_click_labels_the_clip_on_screen_once(folder, served, tmp_path)
         browser.hold("Enter", is_repeated=True)
         check()
 
-        # After a wrong key, Enter accepts the suggestion on screen.
+        # Enter keeps a label, whatever the prediction.
         browser.ask("Object.defineProperty(document, 'hidden', {value: true}); 0")  # Stop polling.
-        browser.press("ArrowLeft")
-        browser.press("2")
-        browser.wait_for("waiting.length === 0")
-        browser.press("ArrowLeft")
-        browser.ask("state.clips[shown].guess = {label: state.classes[0], percent: 99}; draw()")
-        expect("document.getElementById('guess').textContent.split('?')[0]")
+        browser.click("#back")
+        predict_other = "state.clips[shown].guess = {label: 'other', percent: 99}; draw()"
+        browser.ask(predict_other)
+        browser.press("Enter")
+        expect("state.classes[0]")
+        browser.click("#classes button")  # The page stays on this last clip.
+        check()
+        browser.ask(predict_other)
         browser.press("Enter")
         check()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("num_labelled", [3, 8])
+def test_labelled_clips_can_be_checked(folder, served, browser, num_labelled):
+    for number in range(num_labelled):
+        ClipFolder(folder).write_label(number, ("right", "down")[number % 2])
+    expected = labels_in(folder / "annotations.csv")
+    browser.open_address(served(label_handlers(Labelling(ClipFolder(folder)), "clips")), 1200)
+    browser.wait_for("typeof shown === 'number'")
+    if num_labelled < 8:
+        browser.click("#checking")
+
+    names = []
+    right_key = browser.ask("state.keys[state.classes.indexOf('right')]")
+    for key in ("Enter", right_key, *["ArrowRight"] * (num_labelled - 2)):
+        names.append(browser.ask("at('name').textContent"))
+        assert expected[names[-1]] in browser.ask("at('label').textContent")
+        browser.press(key)
+
+    browser.wait_for("waiting.length === 0")
+    assert names == sorted(expected)
+    assert labels_in(folder / "annotations.csv") == expected | {"1.avi": "right"}
+    assert browser.ask("at('checking').checked") == (num_labelled == 8)
+
+
+@pytest.mark.slow
+def test_the_player_reaches_a_single_frame_late_in_a_long_clip(tmp_path, served, browser):
+    frames = np.zeros((200, 48, 64, 3), np.uint8)
+    frames[171] = 255
+    (tmp_path / "clips").mkdir()
+    write_film(tmp_path / "clips/a.avi", frames, "ffv1")  # No browser plays this codec.
+    brightness = "at('video').getContext('2d').getImageData(0, 0, 1, 1).data[0]"
+    browser.open_address(served(answers(tmp_path / "clips")), 1200)
+    browser.wait_for("at('position').value > 0")
+    assert "20.0" in browser.ask("at('time').textContent")
+
+    browser.click("#position")
+    browser.ask("at('position').value = 171; at('position').oninput()")
+    browser.wait_for(f"{brightness} > 200")
+    browser.press(" ")
+    browser.wait_for(f"at('position').value > 171 && {brightness} < 50")
+
+
+def test_a_closed_clip_needs_no_collector_to_leave_memory(folder):
+    labelling = Labelling(ClipFolder(folder))
+    sheets = weakref.ref(labelling.open_clip(0)[1])
+    sheets().sheet(0, 0)
+
+    for number in range(MAX_OPEN_CLIPS):
+        labelling.open_clip(1 + number)
+
+    assert sheets() is None
+
+
+@pytest.mark.parametrize(
+    ("paths", "labels"),
+    [
+        (["clips/a/1", "clips/b/2"], ["a", "b"]),
+        (["clips/a/1", "clips/a/2", "pool/3"], ["a", "a"]),
+        (["clips/a/1", "clips/a/2", "clips/3"], ["a", "a"]),
+        (["clips/train/a/1", "clips/test/b/2"], ["a", "b"]),
+        (["clips/mouse1/a/1", "clips/mouse2/a/2", "clips/3"], ["a", "a"]),
+        (["clips/raw/1", "clips/raw/2"], []),
+        (["clips/videos/left/1", "clips/videos/right/2", "pool/3"], []),
+    ],
+)
+def test_folders_keep_their_classes_while_too_few_clips_can_be_split(tmp_path, paths, labels):
+    for seconds, path in enumerate(paths, 1):
+        write_clip(tmp_path / f"{path}.avi", "down", seconds)
+    pool = tmp_path / "pool" if "pool/3" in paths else None
+
+    for _ in range(2):
+        assert sorted(ClipFolder(tmp_path / "clips", pool).read_labels().values()) == labels
+
+
+def test_a_class_folder_that_is_added_later_keeps_its_class(tmp_path):
+    for seconds, path in enumerate(["a/1", "2"], 1):
+        write_clip(tmp_path / f"{path}.avi", "down", seconds)
+    ClipFolder(tmp_path).write_label(0, "typed")
+    write_clip(tmp_path / "b/3.avi", "right")
+
+    ClipFolder(tmp_path)
+
+    expected = {"2.avi": "typed", "a/1.avi": "a", "b/3.avi": "b"}
+    assert labels_in(tmp_path / "annotations.csv") == expected
 
 
 def test_classes_keep_their_keys_also_when_labelling_starts_again(folder):

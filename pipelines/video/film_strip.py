@@ -41,20 +41,21 @@ def film_strip(
         stills = (still_within(path, min(size), *slot) for slot in slots)
         frames = [frame.pixels for frame in stills if frame]
     else:
-        frames = _frames_within(path, min(size), start, min(end, start + MAX_DECODED_SECONDS))
+        frames = first_frames(path, min(size), start, end, MAX_DECODED_SECONDS)
     if not frames:
         return b""
     return encode_strip([frames[index] for index in spread(len(frames))], size)
 
 
 def first_frames(
-    path: Path, short_side_px: int, start: float = 0.0, end: float = math.inf
+    path: Path,
+    short_side_px: int,
+    start: float = 0.0,
+    end: float = math.inf,
+    max_seconds: float = MAX_SECONDS,
 ) -> list[FrameArray]:
-    """Return the decodable frames of up to `MAX_SECONDS` from `start`."""
-    return _frames_within(path, short_side_px, start, min(end, start + MAX_SECONDS))
-
-
-def _frames_within(path: Path, short_side_px: int, start: float, end: float) -> list[FrameArray]:
+    """Return the decodable frames of up to `max_seconds` from `start`."""
+    end = min(end, start + max_seconds)
     frames = frames_from(path, short_side_px, start, READ_FPS, earliest=start)
     early = takewhile(lambda frame: frame.seconds < end, frames)
     return [frame.pixels for frame in early]

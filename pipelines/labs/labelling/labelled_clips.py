@@ -77,18 +77,20 @@ class ClipFolder:
             options["recording"] = read_record(self._root, self.table).recording
             name = self._root.resolve().name
             update_annotations(name, {"adapter": "csv", **options})
-        if not self.table.exists() or not read_record(self._root, self.table).splits:
-            update_file(self.table, lambda: self._add_without_splits(files, has_pool))
+        if not self.table.exists():
+            write_record(self.table, SplitRecord(), COLUMNS)
+            write_csv_rows(self.table, COLUMNS, [])
+        update_file(self.table, lambda: self._add_without_splits(files, has_pool))
 
     def _add_without_splits(self, files: Sequence[str], has_pool: bool) -> None:
-        """Add the clips that the table lacks, with the classes of their folders."""
-        table = read_annotations(self._root, self.table) if self.table.exists() else None
-        record = read_record(self._root, self.table) if table else SplitRecord()
-        rows = table.by_clip() if table else {}
-        known = rows | record.rows
+        """Add the clips that a table without splits lacks, with the classes of their folders."""
+        table = read_annotations(self._root, self.table)
+        record = read_record(self._root, self.table)
+        if record.splits:
+            return
+        known = table.by_clip() | record.rows
         folder = clips_in_folders(self._root, files, self._options, record.class_folder, known)
-        new = {path: row for path, row in folder.rows.items() if path not in known}
-        if table and not new:
+        if not (new := {path: row for path, row in folder.rows.items() if path not in known}):
             return
         labels = {row["label"] for row in folder.rows.values()}
         # A folder that holds every clip, such as raw/, leaves none to label.
@@ -102,11 +104,9 @@ class ClipFolder:
             new = {path: {"video": row["video"], "label": ""} for path, row in new.items()}
         record.add(new, new)
         record.class_folder = folder.class_folder
-        columns = table.columns if table else COLUMNS
-        written = table.changed(rows | new) if table else new.values()
-        check_unedited(self.table, table.form.digest if table else "")
-        write_csv_rows(self.table, columns, written, table.form if table else None)
-        write_record(self.table, record, columns)
+        check_unedited(self.table, table.form.digest)
+        write_csv_rows(self.table, table.columns, table.changed(table.by_clip() | new), table.form)
+        write_record(self.table, record, table.columns)
 
     def read_labels(self) -> dict[int, str]:
         rows = read_annotations(self._root, self.table).by_clip()

@@ -217,7 +217,7 @@ class VideoContainer:
             if self._try_seek(first + seconds - margin):
                 frames = self._frames_from_keyframe()
                 frame = next(frames, None)
-                if frame and frame.time is not None and frame.time <= first + seconds + ROUNDING:
+                if frame and frame.pts is not None and frame.time <= first + seconds + ROUNDING:
                     self._resumed = chain([frame], frames)
                     return first
             margin = max(1.0, 2 * margin)

@@ -50,7 +50,7 @@ class SpriteSheets:
         """Return sheet `number` as JPEG, for a playback speed of 2**doublings."""
         with self._lock:
             key = doublings, number
-            self._cached[key] = self._cached.pop(key, None) or self._sheet(*key)
+            self._cached[key] = self._cached.pop(key, b"") or self._sheet(*key)
             if len(self._cached) > MAX_SHEETS:
                 del self._cached[next(iter(self._cached))]
             return self._cached[key]

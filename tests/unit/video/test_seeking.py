@@ -107,7 +107,7 @@ def test_a_seek_among_dropped_frames(tmp_path, name):
 
 @pytest.mark.slow
 def test_a_seek_in_a_clip_that_was_cut_between_b_frames(tmp_path):
-    whole = write_numbered(tmp_path / "whole.mp4", "h264", 30)
+    whole = write_numbered(tmp_path / "whole.mp4", "h264_open_gop", 30)
 
     for first in range(1, 5):
         check_seeks(copy_packets(whole, tmp_path / f"{first}.mp4", 0, first / FPS), 30)

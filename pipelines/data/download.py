@@ -1,8 +1,8 @@
 """Download a public dataset and unpack it, one archive at a time.
 
 Each archive is deleted after extraction and recorded in the destination's `.downloads/` folder.
-Archives that the user has saved in the destination are unpacked first, and may make downloads
-unnecessary. Existing files are never replaced.
+Archives that the user has saved in the destination are unpacked first. They, or videos that are
+already there, may make downloads unnecessary. Existing files are never replaced.
 """
 
 import csv
@@ -12,20 +12,23 @@ import re
 import shutil
 import tempfile
 import urllib.parse
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext, suppress
 from pathlib import Path
+from typing import TypeVar
 
 from pipelines.data import catalog
 from pipelines.data.download_sources import FINISHED, STATE, UNFINISHED, RemoteFile, Source
-from pipelines.data.listing import Adapter
+from pipelines.data.kinetics import ROLE_OF_PART
+from pipelines.data.listing import Adapter, Listing
 from pipelines.io import archives
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, DatasetError, MachineError, PipelineError, listed
 from pipelines.io.fetching import (
     WEB_PAGE,
     DownloadError,
+    UnreachableError,
     checksum_mismatch,
     fetch,
     is_web_page,
@@ -36,8 +39,12 @@ from pipelines.io.progress import Progress
 from pipelines.settings.datasets import DatasetOptions
 from pipelines.settings.values import MAX_SKIPPED_FRACTION
 from pipelines.video.probed_files import are_too_many
+from pipelines.video.video_files import find_video_files
+
+T = TypeVar("T")
 
 NUM_SIZE_REQUESTS = 8  # concurrent
+MAX_UNREACHABLE = 3  # After this many files in a row, the network or the server is down.
 # Suffix of the record of an unpacked archive that the user has brought from a mirror.
 BROUGHT = ".brought"
 # Matches one of the many archives of Kinetics-400, which is never the whole dataset.
@@ -60,18 +67,13 @@ def download(
             "Would unpack %s, and download what is then missing.", listed([*map(str, brought)])
         )
         return
-    for archive in brought:
-        _unpack_brought(archive, source, root, command)
+    _try_each(lambda archive: _unpack_brought(archive, source, root, command), brought)
     try:
         if not (_has_brought(root) and _complete_brought(source, root, command, is_dry)):
-            files = [
-                *source.files,
-                *(
-                    file
-                    for urls in source.archive_lists
-                    for file in _read_list(urls)[:num_archives]
-                ),
-            ]
+            needless = _needless(source, root, command, is_dry)
+            files = [file for file in source.files if file not in needless]
+            for urls in source.archive_lists:
+                files += [] if urls in needless else _read_list(urls)[:num_archives]
             _download_files(source, files, root, command, is_dry)
             if source.is_part and not is_dry:
                 _annotate_part(root)
@@ -81,6 +83,75 @@ def download(
         write_text(root / STATE / FINISHED, "")
         for folder in {"", *(urls.folder for urls in source.archive_lists)}:
             (root / folder / STATE / UNFINISHED).unlink(missing_ok=True)
+
+
+def _try_each(install: Callable[[T], None], archives_to_install: Iterable[T]) -> None:
+    """Go on after a damaged or unavailable archive, and raise its error at the end."""
+    errors: list[PipelineError] = []
+    num_unreachable = 0
+    for archive in archives_to_install:
+        try:
+            install(archive)
+            num_unreachable = 0
+        except (DownloadError, archives.DamagedArchiveError) as error:
+            log.warning("%s", error)
+            errors.append(error)
+            num_unreachable += isinstance(error, UnreachableError)
+            if num_unreachable == MAX_UNREACHABLE:
+                break
+    if len(errors) > 1:
+        raise type(errors[0])(f"{len(errors)} files failed, see above. The first: {errors[0]}")
+    if errors:
+        raise errors[0]
+
+
+def _needless(source: Source, root: Path, command: str, is_dry: bool) -> list[RemoteFile]:
+    """Return the archives and archive lists whose videos the user has put into `root`.
+
+    Only the annotations can tell, so this downloads them first.
+    """
+    annotations = [file for file in source.files if not file.has_videos]
+    if source.is_part or not annotations:
+        return []
+    videos = [file for file in (*source.files, *source.archive_lists) if file.has_videos]
+    # Where we have unpacked archives, their records tell what is missing.
+    recorded = {file.folder for file in videos if any((root / file.folder / STATE).glob("*.done"))}
+    present = find_video_files(root, with_frames=True) if root.is_dir() else ()
+    folders = {video.path.partition("/")[0] for video in present} - recorded
+    if not folders:
+        return []
+    if _missing(source, annotations, root):
+        _download_files(source, annotations, root, command, is_dry)
+        if is_dry:
+            log.info("The videos in %s would be compared with these annotations.", root)
+            return [*annotations, *videos]
+    adapter, options = _adapter(source, root)
+    try:
+        listing = adapter.list_videos(root, options)
+    except DatasetError as error:
+        log.warning("The videos in %s can't be checked, so all are downloaded: %s", root, error)
+        return []
+    if not source.archive_lists:
+        return videos if _share_missing(listing, root) == 0 else []
+    # CVDF itself lacks some annotated videos. No table lists its replacements.
+    return [file for file in source.files if file.has_videos and file.folder in folders] + [
+        urls
+        for urls in source.archive_lists
+        if urls.folder not in recorded
+        and _share_missing(listing, root, urls.folder) <= MAX_SKIPPED_FRACTION
+    ]
+
+
+def _share_missing(listing: Listing, root: Path, part: str = "") -> float:
+    """Log and return the share of annotated videos without a file; `part` is one of Kinetics."""
+    missing_ids = {problem.video_id for problem in listing.problems if problem.kind == "missing"}
+    annotated = [*listing.videos, *listing.omitted]
+    if part:
+        annotated = [video for video in annotated if ROLE_OF_PART[part] in video.roles.values()]
+    num_missing = sum(video.video_id in missing_ids for video in annotated)
+    name = f"{part} videos".strip()
+    log.info(f"{root} lacks {num_missing:,} of the {len(annotated):,} annotated {name}.")
+    return num_missing / len(annotated) if annotated else 1.0
 
 
 def _mirror_advice(source: Source, root: Path) -> str:
@@ -177,13 +248,15 @@ def _download_files(
 ) -> None:
     missing = _missing(source, files, root)
     if not missing:
-        log.info("Already downloaded. To download again, delete the dataset's %s folders.", STATE)
+        log.info("Nothing to download. To get deleted videos again, delete the %s folders.", STATE)
         return
     _check_rar_program(source, missing, root)
     missing = _with_sizes(missing, root, is_dry)
     _announce(source, missing, len(files), root)
-    for number, file in enumerate([] if is_dry else missing, start=len(files) - len(missing) + 1):
-        _install(file, root, f"{number}/{len(files)} {_name(file)}", command)
+    numbered = enumerate(missing, start=len(files) - len(missing) + 1)
+    labels = {file: f"{number}/{len(files)} {_name(file)}" for number, file in numbered}
+    if not is_dry:
+        _try_each(lambda file: _install(file, root, labels[file], command), missing)
 
 
 def _name(file: RemoteFile) -> str:
@@ -332,7 +405,7 @@ def _unpack(archive: Path, root: Path, folder: Path, command: str) -> None:
             archive.unlink()
             raise DownloadError(f"{error}; it was deleted. Run the same command again") from error
         fault = f"{archive}: {WEB_PAGE}" if is_web_page(archive) else error
-        raise PipelineError(
+        raise archives.DamagedArchiveError(
             f"{fault}. Replace it or move it away, and run the same command again"
         ) from error
     finally:

@@ -29,6 +29,10 @@ class DownloadError(PipelineError):
     """A download failed or returned the wrong content."""
 
 
+class UnreachableError(DownloadError):
+    """The connection failed in all attempts."""
+
+
 class _ConnectionFailedError(Exception):
     """A transient failure, worth retrying."""
 
@@ -48,8 +52,8 @@ def remote_size(url: str, checksum: str = "") -> int | None:
         return _content_length(response)
 
 
-def _unreachable(url: str, error: Exception) -> DownloadError:
-    return DownloadError(
+def _unreachable(url: str, error: Exception) -> UnreachableError:
+    return UnreachableError(
         f"cannot download {url}: {error}. Check the connection, and https_proxy if you need a "
         "proxy; the same command resumes the download"
     )

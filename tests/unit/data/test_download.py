@@ -363,6 +363,73 @@ def test_only_the_lists_are_downloaded_for_a_mirror_of_the_videos(ucf101):
     assert (len(listing("ucf101").videos), len(ucf101.requests)) == (2, 1)
 
 
+def fetched(server):
+    """Return the names of the video archives that were requested."""
+    names = [urllib.parse.unquote(path).rpartition("/")[2] for path, _ in server.requests]
+    return [name for name in names if name.endswith(("gz", "videos.zip"))]
+
+
+@pytest.mark.parametrize(("groups", "expected"), [("18", []), ("1", ["UCF101_videos.zip"])])
+def test_unpacked_videos_are_downloaded_only_if_one_is_missing(ucf101, groups, expected):
+    name = "UCF-101/HandstandPushups/v_HandStandPushups_g0{}_c01.avi"
+    bring("data/ucf101", {name.format(group): b"x" for group in groups})
+    motion("ucf101", "--dry-run")
+    assert not ucf101.requests
+
+    motion("ucf101")
+    motion("ucf101")
+
+    assert (len(listing("ucf101").videos), fetched(ucf101)) == (2, expected)
+
+
+@pytest.mark.parametrize(
+    ("present", "expected"),
+    [
+        ("train/a train/b train/c val/v replacement/a", ""),
+        ("train/a train/b train/c val/v", "r"),
+        ("train_256/abseiling/a train_256/abseiling/b train_256/abseiling/c", "rv"),
+        ("train/a train/b val/v", "rabc"),
+    ],
+)
+def test_an_unpacked_kinetics_gets_the_parts_that_it_lacks(kinetics, present, expected):
+    names = (f"{path}{path[-1] * 10}_000001_000011.mp4" for path in present.split())
+    bring("data/kinetics400", dict.fromkeys(names, CONTENT))
+
+    motion("kinetics400")
+
+    assert "".join(name.removeprefix("part ")[0] for name in fetched(kinetics)) == expected
+    assert len(listing("kinetics400").videos) == 4
+
+
+@pytest.mark.parametrize("fault", ["truncated", "gone", "saved and truncated"])
+def test_a_bad_archive_does_not_block_the_others(kinetics, fault):
+    path = "/kinetics/400/train/part a.tar.gz"
+    right = kinetics.files[path]
+    kinetics.files[path] = None if fault == "gone" else right[:2000]
+    saved = Path("data/kinetics400/train/part a.tar.gz")
+    if fault == "saved and truncated":
+        bring(".", {saved: right[:2000]})
+    with pytest.raises(PipelineError, match=r"part.*a\.tar"):
+        motion("kinetics400")
+    with pytest.raises(DatasetError, match="not finished"):
+        listing("kinetics400")
+
+    kinetics.files[path], kinetics.requests[:] = right, []
+    saved.unlink(missing_ok=True)
+    motion("kinetics400")
+
+    assert (len(listing("kinetics400").videos), fetched(kinetics)) == (4, ["part a.tar.gz"])
+
+
+def test_a_lost_connection_is_not_tried_for_every_archive(kinetics):
+    kinetics.cuts = [None] * 4 + [0] * 99  # After the lists and tables, all bodies are empty.
+
+    with pytest.raises(fetching.DownloadError):
+        motion("kinetics400")
+
+    assert len({*fetched(kinetics)}) == download.MAX_UNREACHABLE
+
+
 def test_a_mirror_that_lacks_videos_does_not_finish_the_download(server, monkeypatch):
     monkeypatch.setattr(archives, "rar_programs", lambda: ["unar"])
     bring("data/hmdb51", {"a.zip": zipped(HMDB_LISTS | {"run.avi": CONTENT})})

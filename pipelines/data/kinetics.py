@@ -12,7 +12,7 @@ Reference: Kay et al., "The Kinetics Human Action Video Dataset", arXiv 1705.069
 """
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import cache, partial
@@ -96,6 +96,27 @@ def list_videos(root: Path, options: KineticsOptions) -> listing.Listing:
         (row.values["label"] for _, row, _ in rows),
     )
     return files.merge([_from_row(*row, files) for row in rows])
+
+
+def describe_unlisted(dataset: listing.Listing) -> str:
+    """Count the unused videos, but not further copies of annotated ones, nor replacements."""
+    unlisted = [problem.video_id for problem in dataset.problems if problem.kind == "unlisted"]
+    annotated = [*dataset.videos, *dataset.omitted] if unlisted else []
+    youtube_ids = {video_stem(video.path or video.video_id)[:11] for video in annotated}
+    unused = {
+        youtube_id: video_id
+        for video_id in unlisted
+        if (youtube_id := video_stem(video_id)[:11]) not in youtube_ids
+        and "/replacement" not in video_id
+    }
+    if not unused:
+        return ""
+    counts = Counter(_folders(video_id)[0] or "other folders" for video_id in unused.values())
+    by_folder = [f"{count:,} in {folder}" for folder, count in sorted(counts.items())]
+    return (
+        f"{len(unused):,} videos are in no table of training or validation videos, and are not "
+        f"used: {listed(by_folder, 5)}. The tables may be incomplete, or of another version"
+    )
 
 
 def _text_files(root: Path) -> list[Path]:

@@ -17,6 +17,7 @@ from typing import NamedTuple
 from pipelines.data import catalog
 from pipelines.data.class_subsets import excluded_classes, subset_advice
 from pipelines.data.edited_files import find_edits, mark_edited, read_edits, write_edits
+from pipelines.data.kinetics import describe_unlisted
 from pipelines.data.labelled_videos import group_subset, groups_by_class, within_budget
 from pipelines.data.listing import Adapter, Listing
 from pipelines.data.listing_cache import read_cache, write_cache
@@ -244,6 +245,9 @@ class Datasets:
                 f"table: {listed(unused, 5)}. To use one, add a row with its class, or enter train "
                 "or test in its row. A clip that is in two class folders must be removed from one"
             )
+        is_kinetics = entry["adapter"] == "kinetics"
+        if is_kinetics and self.is_main_process and (unlisted := describe_unlisted(listing)):
+            log.info(f"Dataset {dataset}: {unlisted}")
         twins = [problem.detail for problem in listing.problems if problem.kind == "duplicate"]
         if twins and entry["adapter"] == "folder" and self.is_main_process:
             log.info(f"Dataset {dataset}: {listed(twins, 3)}")

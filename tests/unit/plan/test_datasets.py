@@ -1,4 +1,5 @@
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -103,3 +104,25 @@ def test_the_student_decodes_exactly_the_clips_that_its_teacher_can_label(make_p
     subsets = plan.datasets.described_videos("pool").values()
     assert decoded == {key for shards in subsets for ids in shards for key in ids}
     assert (len(decoded), plan.datasets.num_described("pool")) == (4000, 200)
+
+
+@pytest.mark.parametrize(
+    ("others", "counts"),
+    [
+        ("train/b train/c train_256/c val/w", ["3", "1", "1", "1"]),
+        ("train_256/a replacement/a replacement/x", []),
+    ],
+)
+def test_kinetics_videos_without_a_row_are_counted(make_plan, caplog, others, counts):
+    root = Path("data/kinetics400")
+    for name in "train/a", "val/v", *others.split():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / f"{name}{name[-1] * 10}_000001_000011.mp4").write_text(name)
+    for part, letter in ("train", "a"), ("val", "v"):
+        rows = f"label,youtube_id,time_start,time_end\nyoga,{letter * 11},1,11\n"
+        (root / f"{part}.csv").write_text(rows)
+
+    with caplog.at_level("INFO"):
+        make_plan().datasets.videos("kinetics400")
+
+    assert re.findall(r"(\d+) (?:videos|in) ", caplog.text) == counts

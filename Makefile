@@ -62,7 +62,8 @@ OTHER_TORCH := $(wildcard .venv/lib/*/site-packages/torch-*+*.dist-info)
 		$(UV) pip sync --python $(BIN)/python envs/requirements.txt; \
 	fi
 	$(UV) pip install --python $(BIN)/python --no-deps --no-build-isolation --editable .
-	$(BIN)/python envs/compile_imports.py
+	$(BIN)/python envs/compile_imports.py || \
+		echo 'Warning: the import above failed here, as on a login node with little memory. The setup continues.'
 	@mv .venv/.installing $@
 	@echo 'Installed. For the commands `motion` and `snakemake`: . .venv/bin/activate'
 

@@ -7,6 +7,9 @@ import pytest
 
 from tests.workflow.workspace import REPOSITORY
 
+# As on a login node that limits memory, importing PyTorch fails, which must not end the setup.
+STUB = '#!/bin/sh\necho "$*" >> calls; cat >> calls; [ "$1" != envs/compile_imports.py ]\n'
+
 
 def update(folder, torch_version, *options):
     """Return the words that the installers got, as arguments or on stdin."""
@@ -15,7 +18,7 @@ def update(folder, torch_version, *options):
     )
     (folder / ".venv/bin").mkdir()
     for name in ("python", "pip", "uv"):
-        (folder / ".venv/bin" / name).write_text('#!/bin/sh\necho "$*" >> calls; cat >> calls\n')
+        (folder / ".venv/bin" / name).write_text(STUB)
         (folder / ".venv/bin" / name).chmod(0o755)
     for name in ("Makefile", "pyproject.toml"):
         shutil.copy(REPOSITORY / name, folder)

@@ -38,7 +38,7 @@ class OutputKeeper(logging.Handler):
             started = [job for job in running if job.rule in self._rules]
             self._plan(started if self._has_begun else self._jobs())
             self._has_begun = True
-            self._request(started)
+            self._request(running)
             for job in started:
                 if job not in self._unfinished and not self._workflow.dag.finished(job):
                     self._keep(job)

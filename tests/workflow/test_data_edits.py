@@ -317,6 +317,15 @@ def test_a_job_stays_forced_until_it_has_finished(finished, is_cancelled):
     assert "Nothing to be done" in project.motion(*project.command).stdout
 
 
+def test_a_stop_in_a_job_that_is_never_reused_leaves_the_others_forced(finished):
+    project = finished(Table5)
+    probe = project.files("results/data/*/probed/*.parquet")[0]
+    with project.adding("--forcerun", "probe_videos", "train_teacher"):
+        interrupt(project, signal.SIGKILL, lambda: not probe.exists())
+
+    assert "train_teacher" in computed_rules(project)
+
+
 @pytest.mark.parametrize("is_edited", [False, True])
 def test_results_without_records_are_reused_if_frames_are_only_decoded_again(finished, is_edited):
     """As those of release 0.11, and 0.12's shards. The teacher is requested before the table."""

@@ -5,6 +5,7 @@ Each slot is a lock file. The kernel releases the lock when the job ends, even a
 
 import logging
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -18,7 +19,8 @@ from pipelines.io.system import lock
 
 # Environment variable with the number of jobs that may share a GPU (compute.jobs_per_gpu).
 VARIABLE = "PIPELINE_JOBS_PER_GPU"
-DRIVER = Path("/proc/driver/nvidia/gpus")
+DRIVER, DEVICES = Path("/proc/driver/nvidia/gpus"), Path("/dev")
+NO_DEVICES = 6  # An exit code of nvidia-smi.
 POLL_SECONDS = 1.0
 
 log = logging.getLogger(__name__)
@@ -57,20 +59,28 @@ def visible_gpus() -> list[str]:
     devices = os.environ.get("CUDA_VISIBLE_DEVICES")
     if devices is not None:
         return [name.strip() for name in devices.split(",") if name.strip() not in ("", "-1")]
-    num_gpus = len([*DRIVER.glob("*")])
-    # Windows and WSL 2 lack that folder.
-    if not num_gpus and (program := shutil.which("nvidia-smi")):
-        num_gpus = _count_listed_gpus(program)
+    program = shutil.which("nvidia-smi")
+    if not program or (num_gpus := _count_listed_gpus(program)) is None:
+        num_gpus = sum(map(_is_accessible, DRIVER.glob("*")))
     return [str(index) for index in range(num_gpus)]
 
 
 @cache
-def _count_listed_gpus(nvidia_smi: str) -> int:
+def _count_listed_gpus(nvidia_smi: str) -> int | None:
+    """Return None if the program fails, as after an update of the driver."""
     with suppress(OSError, subprocess.SubprocessError):
         command = [nvidia_smi, "--query-gpu=name", "--format=csv,noheader"]
-        output = subprocess.check_output(command, stderr=subprocess.DEVNULL, timeout=30)
-        return len(output.strip().splitlines())
-    return 0
+        answer = subprocess.run(command, capture_output=True, timeout=30, check=False)
+        return {0: len(answer.stdout.strip().splitlines()), NO_DEVICES: 0}.get(answer.returncode)
+    return None
+
+
+def _is_accessible(gpu: Path) -> bool:
+    """Check the device file of a GPU in `DRIVER`, which lists the host's in a container too."""
+    with suppress(OSError):
+        if minor := re.search(rb"Device Minor:\s*(\d+)", (gpu / "information").read_bytes()):
+            return os.access(DEVICES / f"nvidia{int(minor[1])}", os.R_OK | os.W_OK)
+    return True
 
 
 class Gpu(NamedTuple):

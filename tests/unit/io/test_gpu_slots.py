@@ -81,13 +81,30 @@ def test_a_mig_instance_of_an_older_driver_gets_a_slot(start):
 
 
 @pytest.mark.parametrize(
-    ("script", "gpus"), [("echo T4; echo T4", ["0", "1"]), ("echo No devices; exit 6", [])]
+    ("script", "num_of_host", "device_files", "num_gpus"),
+    [
+        ("echo T4; echo T4", 0, [], 2),  # Windows and WSL 2
+        ("echo T4", 4, ["nvidia2"], 1),  # a container
+        ("echo No devices; exit 6", 4, ["nvidia0"], 0),
+        ("echo Driver/library version mismatch; exit 18", 2, ["nvidia0", "nvidia1"], 2),
+        (None, 4, ["nvidia2"], 1),
+        (None, 4, [], 0),
+    ],
 )
-def test_nvidia_smi_counts_the_gpus_where_proc_lacks_them(monkeypatch, tmp_path, script, gpus):
-    (tmp_path / "nvidia-smi").write_text(f"#!/bin/sh\n{script}\n")
-    (tmp_path / "nvidia-smi").chmod(0o755)
+def test_only_usable_gpus_are_counted(
+    monkeypatch, tmp_path, script, num_of_host, device_files, num_gpus
+):
+    if script:
+        (tmp_path / "nvidia-smi").write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / "nvidia-smi").chmod(0o755)
+    for minor in range(num_of_host):
+        (gpu := tmp_path / f"gpus/0000:0{minor}:00.0").mkdir(parents=True)
+        (gpu / "information").write_text(f"Model: \t\t Tesla T4\nDevice Minor: \t {minor}\n")
+    for name in device_files:
+        (tmp_path / name).touch()
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
-    monkeypatch.setattr("pipelines.io.gpu_slots.DRIVER", tmp_path / "missing")
+    monkeypatch.setattr("pipelines.io.gpu_slots.DRIVER", tmp_path / "gpus")
+    monkeypatch.setattr("pipelines.io.gpu_slots.DEVICES", tmp_path)
 
-    assert visible_gpus() == gpus
+    assert visible_gpus() == [*map(str, range(num_gpus))]

@@ -27,6 +27,7 @@ from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import WORKFLOW_VARIABLE
 from pipelines.io.gpu_slots import visible_gpus
 from pipelines.io.system import IS_WINDOWS, command_line
+from pipelines.models.onnx_runtime import PROVIDER_VARIABLE
 from pipelines.plan.job import Snakemake
 from pipelines.plan.stage import Stage
 from pipelines.runner.machine import DEFAULT_TMP
@@ -52,11 +53,7 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
         num_processes = int(words[words.index(PROCESSES) + 1]) if PROCESSES in words else 1
         num_threads = int(variables.get("OMP_NUM_THREADS", 1))
         variables[WORKERS] = str(spare_cores(job["threads"], num_processes, num_threads))
-    if (CLUSTER_JOB in variables or "SLURM_JOB_ID" in os.environ) and not requests_gpu(
-        job["resources"]
-    ):
-        # The node of a job that asked for no GPU may have none.
-        variables["PIPELINE_DEVICE"] = variables["PIPELINE_DEVICE"].replace("cuda", "auto")
+    variables |= _device_variables(variables, job["resources"])
     if folder := job["resources"].get("tmpdir"):
         variables |= dict.fromkeys(("TMPDIR", "TMP", "TEMP"), folder)
         has_sockets = variables[WORKERS] != "0" and not IS_WINDOWS
@@ -83,6 +80,17 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
         exit_code = run(words, os.environ | variables, output, job["bench_record"])
     if exit_code:
         raise RuleException(f"{COMMAND_FAILED} {exit_code}", rule=rule)
+
+
+def _device_variables(variables: Mapping[str, str], resources: Mapping[str, Any]) -> dict[str, str]:
+    device = variables.get("PIPELINE_DEVICE", "auto")
+    # onnxruntime's provider may need the GPU, whatever PyTorch's device is.
+    if device == "cpu" and not os.environ.get(PROVIDER_VARIABLE):
+        return {"CUDA_VISIBLE_DEVICES": "-1"}
+    if (CLUSTER_JOB in variables or "SLURM_JOB_ID" in os.environ) and not requests_gpu(resources):
+        # The node of a job that asked for no GPU may have none.
+        return {"PIPELINE_DEVICE": device.replace("cuda", "auto")}
+    return {}
 
 
 def _can_fork(

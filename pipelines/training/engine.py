@@ -161,8 +161,8 @@ class Run:
 
     def state(self) -> dict[str, Any]:
         """Return the state needed to resume bit-identically on the same device."""
-        cuda = torch.cuda.get_rng_state() if torch.cuda.is_available() else None
-        mps = torch.mps.get_rng_state() if self._is_on_mps() else None
+        cuda = torch.cuda.get_rng_state() if self._is_on("cuda") else None
+        mps = torch.mps.get_rng_state() if self._is_on("mps") else None
         return {
             "task": self.task.state_dict(),
             "optimizer": self.optimizer.state_dict(),
@@ -194,9 +194,9 @@ class Run:
         for weight, is_trained in zip(self.task.parameters(), state["requires_grad"], strict=True):
             weight.requires_grad = is_trained
         torch.set_rng_state(state["rng"]["cpu"])
-        if torch.cuda.is_available() and state["rng"]["cuda"] is not None:
+        if self._is_on("cuda") and state["rng"]["cuda"] is not None:
             torch.cuda.set_rng_state(state["rng"]["cuda"])
-        if self._is_on_mps() and state["rng"].get("mps") is not None:
+        if self._is_on("mps") and state["rng"].get("mps") is not None:
             torch.mps.set_rng_state(state["rng"]["mps"])
         self.step, self.history, self.sums = state["step"], state["history"], state["sums"]
         self.best_score, self.best_step, self.best_state = state["best"]
@@ -224,8 +224,8 @@ class Run:
         counts = dict.fromkeys(sums, num_steps)
         return {**present, **state, "optimizer": optimizer, "sums": sums, "counts": counts}
 
-    def _is_on_mps(self) -> bool:
-        return any(parameter.is_mps for parameter in self.task.parameters())
+    def _is_on(self, device_type: str) -> bool:
+        return any(parameter.device.type == device_type for parameter in self.task.parameters())
 
     def learning_rate(self) -> float:
         """Return the learning rate of the next step."""

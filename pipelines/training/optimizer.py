@@ -37,7 +37,17 @@ def build_optimizer(
         return SGD(
             groups, rate, config.momentum, config.dampening, nesterov=config.nesterov, foreach=True
         )
-    return (Adam if config.name == "adam" else AdamW)(groups, rate, fused=True)
+    adam = Adam if config.name == "adam" else AdamW
+    return without_capture_check(adam(groups, rate, fused=True))
+
+
+def without_capture_check(optimizer: Optimizer) -> Optimizer:
+    """Turn off Adam's check for CUDA graphs, which we don't use.
+
+    It starts CUDA even for weights on the CPU, and so fails while another job fills the GPU.
+    """
+    optimizer._accelerator_graph_capture_health_check = lambda: None  # type: ignore[method-assign]
+    return optimizer
 
 
 def _groups(

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.simulated_cuda.device import REPORT
 from tests.simulated_cuda.machines import with_gpus
 
 HERE = Path(__file__).parent
@@ -29,3 +30,14 @@ def test_the_numerics_of_a_gpu_pass_on_the_simulated_one(tmp_path):
 
     assert answer.returncode == 0, answer.stdout
     assert not re.search(r"\d+ skipped", answer.stdout)
+
+
+@pytest.mark.slow
+def test_the_simulation_notices_adam_on_the_cpu():
+    code = "import torch; torch.optim.AdamW([torch.ones(1, requires_grad=True)]).step()"
+
+    output = subprocess.check_output(
+        [sys.executable, "-c", code], env=with_gpus(os.environ), stderr=subprocess.STDOUT, text=True
+    )
+
+    assert REPORT in output

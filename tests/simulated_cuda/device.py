@@ -4,8 +4,8 @@ Running this file installs the simulation in the process, for the GPU in SIMULAT
 `machines.py`). An attribute of a tensor's storage says that it is on the device, so views and
 `.data` keep it. docs/gpu.md lists what is not simulated.
 
-At exit, a process that has used the device prints its number of convolutions on the device and on
-the host, and how often the host would have waited for the device.
+At exit, a process that has started CUDA prints its number of convolutions on the device and on the
+host, and how often the host would have waited for the device.
 """
 
 import atexit
@@ -23,7 +23,6 @@ from torch.utils import checkpoint
 
 REPORT = "simulated CUDA: "
 CUDA = torch.device("cuda", int(os.environ.get("LOCAL_RANK", "0")))
-OWNER = os.getpid()
 CONVOLUTIONS = {"conv1d", "conv2d", "conv3d"}
 WAITS = {"item", "tolist", "__float__", "__int__", "__bool__", "__index__", "equal", "nonzero"}
 # These take tensors of different devices.
@@ -33,6 +32,7 @@ MAY_MIX |= {"expand_as", "view_as", "reshape_as"}
 WIDENED = {"softmax", "log_softmax", "sum", "cumsum", "norm", "normalize", "layer_norm", "exp"}
 WIDENED |= {"log", "pow", "__pow__", "square", "softplus", "group_norm", "cosine_similarity"}
 counts, state = Counter(), threading.local()
+context = SimpleNamespace(pid=None)  # The process that has started CUDA.
 
 
 def tensors(value):
@@ -51,9 +51,23 @@ def is_on_device(tensor):
     return has_data(tensor) and hasattr(tensor.untyped_storage(), "is_simulated")
 
 
-def put_on_device(value):
-    if os.getpid() != OWNER:
+def count_devices():
+    names = os.environ.get("CUDA_VISIBLE_DEVICES", "0").split(",")
+    return sum(name not in ("", "-1") for name in names)
+
+
+def start_cuda(answer=None):
+    """Create the context that a real call needs, which takes GPU memory, and return `answer`."""
+    if not context.pid and not count_devices():
+        raise RuntimeError("No CUDA GPUs are available")
+    context.pid = context.pid or os.getpid()
+    if context.pid != os.getpid():
         raise RuntimeError("Cannot re-initialize CUDA in forked subprocess")
+    return answer
+
+
+def put_on_device(value):
+    start_cuda()
     for tensor in filter(has_data, tensors(value)):
         tensor.untyped_storage().is_simulated = True
     return value
@@ -221,7 +235,7 @@ def run_backward(function, *args, **kwargs):
 
 
 def report():
-    if counts["convolutions"] and os.getpid() == OWNER:
+    if context.pid == os.getpid():
         sys.stderr.write(f"{REPORT}{json.dumps(counts)}\n")
 
 
@@ -240,10 +254,15 @@ def install():
         **dict.fromkeys(["set_rng_state", "set_device", "synchronize"]),
     }
     for function, answer in answers.items():
-        setattr(torch.cuda, function, lambda *args, answer=answer, **kwargs: answer)
-    torch.cuda.device_count = lambda: len(os.environ.get("CUDA_VISIBLE_DEVICES", "").split(","))
-    torch.cuda.is_available = lambda: has_driver
-    torch.accelerator.current_accelerator = lambda check_available=False: None
+        setattr(torch.cuda, function, lambda *args, answer=answer, **kwargs: start_cuda(answer))
+    torch.cuda.device_count = count_devices
+    torch.cuda.is_available = lambda: has_driver and count_devices() > 0
+    # Adam asks for the stream, wherever its weights are.
+    stream = SimpleNamespace(is_capturing=lambda: False)
+    torch.accelerator.current_stream = lambda device=None: start_cuda(stream)
+    torch.accelerator.current_accelerator = lambda check_available=False: (
+        torch.device("cuda") if not check_available or torch.cuda.is_available() else None
+    )
 
     wrap(threading.Thread, "_bootstrap_inner", run_simulated)
     wrap(torch.autograd, "_engine_run_backward", run_backward)

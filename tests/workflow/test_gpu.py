@@ -13,6 +13,7 @@ import yaml
 
 from pipelines.action_boxes.detection_store import average_precisions, read_detections
 from pipelines.flow.raft import RaftNetwork
+from pipelines.models.onnx_runtime import PROVIDER_VARIABLE
 from pipelines.training.history_store import read_history
 from tests.encoders import write_encoder, write_image_network
 from tests.own_code import OBJECTIVE
@@ -57,7 +58,7 @@ def write_project(folder):
     ]
     few_shot = next(row for row in rows if row["name"] == "mosi_few_shot")
     few_shot["changes"] = SHORT_CLIPS | {"evaluation.labels.per_class": 2}
-    rows.append({"name": "frozen_encoder", "method": "encoder_linear"})
+    rows.append({"name": "frozen_encoder", "method": "encoder_attentive"})
     (folder / "tables/protocols.yaml").write_text(yaml.safe_dump({"title": "all", "rows": rows}))
     config = write_days(folder)
     network = {"num_folds": 2, "precision": "bfloat16", "schedule": {"length": 4}}
@@ -166,13 +167,30 @@ def test_each_job_that_holds_the_gpu_computes_on_it(simulated, rule):
     reports = [reports_of(log) for log in logs_of(simulated, rule)]
 
     assert reports
-    assert all(len(report) == 1 for report in reports)
+    assert all(len(report) == 1 and report[0]["convolutions"] for report in reports)
 
 
-def test_the_student_and_k_means_leave_the_gpu_to_others(simulated):
-    for rule in ("train_student", "fit_clusters", "cluster_vectors"):
-        assert logs_of(simulated, rule)
-        assert not any(map(reports_of, logs_of(simulated, rule)))
+def test_no_other_job_starts_cuda(simulated):
+    rules = {path.name for path in simulated.folder.glob("logs/*/*/")} - GPU_RULES
+
+    assert {"train_student", "fit_clusters", "cluster_vectors", "classify_videos"} <= rules
+    assert [rule for rule in rules if any(map(reports_of, logs_of(simulated, rule)))] == []
+
+
+@pytest.mark.parametrize("provider", ["", "CPU"])
+def test_a_training_on_the_cpu_does_not_start_cuda(smoke, tmp_path, provider):
+    """If a provider is chosen for onnxruntime, the job can still see the GPU."""
+    work = on_gpus(smoke.copy(tmp_path / "work"))
+    work.variables[PROVIDER_VARIABLE] = provider
+
+    answer = work.snakemake(
+        pretrained("vcop"), "--cores", "1", overlay={"compute": {"device": "cpu"}}
+    )
+
+    assert answer.returncode == 0, answer.stdout
+    logs = logs_of(work, "pretrain")
+    assert logs
+    assert not any(map(reports_of, logs))
 
 
 @pytest.mark.parametrize("rule", ["finetune", "test_model", "extract_features", "retrieve"])

@@ -14,6 +14,7 @@ from torch.nn import functional
 from pipelines.io.arrays import Arrays, FloatArray
 from pipelines.labs.classifiers.feature_classifier import FeatureClassifier, Score, TrainingVideos
 from pipelines.labs.classifiers.linear_probe import Features, LinearProbe, NeighbourProbe
+from pipelines.training.optimizer import without_capture_check
 
 # Tuned on UT-Interaction's test clips, with features of a person detector (YOLOX-nano).
 NUM_STEPS, BATCH_SIZE = 300, 32
@@ -58,7 +59,9 @@ class AttentiveProbe(nn.Module):
         mean, deviation = _mean_and_std(videos.features)
         probe.mean.copy_(torch.from_numpy(mean))
         probe.deviation.copy_(torch.from_numpy(deviation))
-        optimizer = torch.optim.AdamW(probe.parameters(), LEARNING_RATE, weight_decay=WEIGHT_DECAY)
+        optimizer = without_capture_check(
+            torch.optim.AdamW(probe.parameters(), LEARNING_RATE, weight_decay=WEIGHT_DECAY)
+        )
         schedule = torch.optim.lr_scheduler.OneCycleLR(
             optimizer, LEARNING_RATE, NUM_STEPS, pct_start=0.2
         )

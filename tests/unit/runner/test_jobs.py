@@ -51,6 +51,19 @@ def test_an_import_error_is_in_the_log(tmp_path):
     assert b"absent_module" in (tmp_path / "job.log").read_bytes()
 
 
+@pytest.mark.parametrize(
+    ("device", "provider", "visible"), [("cpu", "", "-1"), ("cpu", "CUDA", "0"), ("auto", "", "0")]
+)
+def test_a_run_on_the_cpu_hides_the_gpus(tmp_path, monkeypatch, device, provider, visible):
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "0")
+    monkeypatch.setenv("MOTION_PROVIDER", provider)
+    code = "import os; print(os.environ['CUDA_VISIBLE_DEVICES'])"
+
+    run("python -c {code}", tmp_path / "job.log", {"PIPELINE_DEVICE": device}, code=code)
+
+    assert (tmp_path / "job.log").read_text().strip() == visible
+
+
 class Join(Arguments):
     shards: Files
 

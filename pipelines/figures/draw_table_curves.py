@@ -14,6 +14,7 @@ from pipelines.io.command import log, run
 from pipelines.io.csv_rows import cell_text
 from pipelines.io.errors import ContractError
 from pipelines.settings.evaluation import CurveDefinition
+from pipelines.settings.methods import RANDOM_ROWS, as_built
 
 NUM_COLUMNS = 2
 PANEL_HEIGHT_INCHES = 2.6
@@ -27,7 +28,7 @@ WORDS = {
     "gain": "gain (points)",
 }
 
-RESULTS_VERSION = 2
+RESULTS_VERSION = 3
 
 
 class DrawTableCurves(plotting.FigureArguments, kw_only=True):
@@ -60,10 +61,12 @@ def draw_table_curves(table: pd.DataFrame, definition: CurveDefinition, title: s
     if (table["status"] == "smoke").any():
         title = f"{title} (smoke test: the numbers are meaningless)"
     width = plotting.PAGE_INCHES / NUM_COLUMNS if len(points) > 1 else 0.75 * plotting.PAGE_INCHES
+    baselines = table[table["method"].isin(RANDOM_ROWS)]
+    backbones = dict(zip(baselines["row"], baselines["backbone"], strict=True))
     with plotting.house_style():
         figure, grid = plotting.panels(len(points), NUM_COLUMNS, width, PANEL_HEIGHT_INCHES)
         for axes, (measure, by) in zip(grid, points.items(), strict=True):
-            _draw(axes, by, definition)
+            _draw(axes, by, definition, backbones)
             axes.set_xlabel(wrapped(definition.x, 0.8 * width, plotting.HEADING_PT))
             axes.set_ylabel(WORDS.get(measure, re.sub(r"recall_(\d+)", r"R@\1 (%)", measure)))
         _add_legend(figure)
@@ -77,8 +80,12 @@ def read_points(table: pd.DataFrame, measure: str) -> pd.DataFrame:
     return rows.set_index("row")[["mean", "std", "published"]].apply(pd.to_numeric)
 
 
-def _draw(axes: Axes, points: pd.DataFrame, definition: CurveDefinition) -> None:
-    for number, (name, x_by_row) in enumerate(definition.curves.items()):
+def _draw(
+    axes: Axes, points: pd.DataFrame, definition: CurveDefinition, backbones: dict[str, str]
+) -> None:
+    """Draw one panel. `backbones` are those of the rows without pretraining."""
+    for number, (title, x_by_row) in enumerate(definition.curves.items()):
+        name = as_built(title, backbones.get(min(x_by_row, default=""), ""))
         style = plotting.series_style(number) | {"markersize": 5, "linewidth": 1}
         ordered = points.assign(x=points.index.map(x_by_row)).dropna(subset="x").sort_values("x")
         measured, published = (ordered.dropna(subset=kind) for kind in ("mean", "published"))
@@ -88,8 +95,9 @@ def _draw(axes: Axes, points: pd.DataFrame, definition: CurveDefinition) -> None
             axes.errorbar(x, mean, spread, capsize=2, **style).lines[0].set_label(name)
         if len(published):
             hollow = style | {"markerfacecolor": "white", "linestyle": ":"}
-            axes.plot(published["x"], published["published"], label=f"{name}, published", **hollow)
-    for number, (name, row) in enumerate(definition.levels.items()):
+            axes.plot(published["x"], published["published"], label=f"{title}, published", **hollow)
+    for number, (title, row) in enumerate(definition.levels.items()):
+        name = as_built(title, backbones.get(row, ""))
         if row in points.index and not math.isnan(level := points["mean"][row]):
             colour = plotting.series_style(len(definition.curves) + number)["color"]
             # A dash and up to two dots: with the colours, 24 different lines.

@@ -4,7 +4,7 @@ import re
 
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage
-from pipelines.plan.table_rows import definition, named_rows
+from pipelines.plan.table_rows import definition, named_rows, row_text
 from pipelines.plan.tables import recipe_title
 from pipelines.settings.methods import method_name
 from pipelines.tables.definition import BY_METHOD
@@ -18,10 +18,11 @@ def build_latex_table(plan: Plan, target: str, table: str) -> Stage:
     names = {}
     for key, row in rows.items():
         name = recipe_title(plan, target, row.method) or _short_name(plan, row.method)
+        name = row_text(plan, target, table, row, name)
         variant = row.name.removeprefix(f"{row.method}_").replace("_", " ")
         if row.name != row.method:
             if about.layout in BY_METHOD:
-                name = row.name
+                name = row_text(plan, target, table, row, row.name)
             elif methods.count(row.method) > 1 or row.name.startswith(f"{row.method}_"):
                 name = f"{name}, {variant}"
         names[key] = row.title or name

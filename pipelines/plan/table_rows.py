@@ -25,9 +25,11 @@ from pipelines.settings.layers import Change
 from pipelines.settings.load import DEFAULT_BASE, methods_of
 from pipelines.settings.methods import (
     FEATURE_ROWS,
+    RANDOM_ROWS,
     REFERENCE_ROWS,
     TEACHERS,
     WITHOUT_SOURCE,
+    as_built,
     transfer_method,
 )
 from pipelines.settings.precedence import made_absolute
@@ -92,6 +94,13 @@ def row_settings(plan: Plan, target: str, table: str, row: RowDefinition) -> Row
         )
     variant = Variant(base, (*changes,), protocol)
     return RowSettings(plan.settings.presets, variant, row.method, _role(row))
+
+
+def row_text(plan: Plan, target: str, table: str, row: RowDefinition, text: str) -> str:
+    """Return a row's name or legend, reworded by `as_built` if the row has a user's backbone."""
+    if row.method not in RANDOM_ROWS or row.on_encoder:
+        return text
+    return as_built(text, row_settings(plan, target, table, row).values["backbones"]["appearance"])
 
 
 def row_config(

@@ -6,6 +6,7 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import asdict, replace
 
+from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError, check_one_of
 from pipelines.plan.data import NO_SOURCE
 from pipelines.plan.finished_tables import keep_descriptions
@@ -24,9 +25,9 @@ from pipelines.plan.table_rows import (
     reads_source,
     row_config,
 )
-from pipelines.settings.methods import TEACHERS, method_name, transfer_method
+from pipelines.settings.methods import RANDOM_ROWS, TEACHERS, as_built, method_name, transfer_method
 from pipelines.settings.row_settings import RowSettings
-from pipelines.settings.sections import canonical
+from pipelines.settings.sections import Section, canonical
 from pipelines.tables.definition import (
     BY_METHOD,
     ClaimDefinition,
@@ -48,7 +49,10 @@ def compare_methods(plan: Plan, target: str) -> Stage:
     methods = compared(plan, target)
     paths = [path for row in methods for path in (*row["test"], *row["validation"])]
     runs_needed = declared(plan, target, paths)
-    return Stage({"methods": methods}, dataset=plan.dataset(target), predictions=runs_needed)
+    settings: Section = {"methods": methods}
+    if is_reference(backbone := plan.setting(plan.preset(target), "backbones.appearance")):
+        settings["own_backbone"] = backbone
+    return Stage(settings, dataset=plan.dataset(target), predictions=runs_needed)
 
 
 def build_table(plan: Plan, target: str, table: str) -> Stage:
@@ -89,6 +93,7 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
         "has_groups_by_class": plan.datasets.adapter(dataset).has_groups_by_class,
     }
     keep_descriptions(plan, result, settings)
+    _name_own_backbones(settings, has_our_notes=table not in plan.own_tables)
     is_source_read = uses_source or plan.datasets.in_target(target) == [dataset]
     return Stage(
         settings,
@@ -96,6 +101,19 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
         manifest=scope.manifest,
         runs=declared(plan, target, _scored_files(rows)),
     )
+
+
+def _name_own_backbones(table: Section, has_our_notes: bool) -> None:
+    """Reword the rows without pretraining, and the claims against them."""
+    by_name = {row["name"]: row for row in table["rows"]}
+    for row in table["rows"]:
+        baseline = by_name.get(row["gain_over"], row) if table["layout"] == "claims" else row
+        if baseline["method"] in RANDOM_ROWS and is_reference(backbone := baseline["backbone"]):
+            row["title"] = as_built(row["title"], backbone)
+            if has_our_notes:
+                row["note"] = as_built(row["note"], backbone)
+            if row["method"] == "random" and row["caption"]:
+                row["caption"] = "the weights that your code sets, and the labelled videos"
 
 
 def _scope(

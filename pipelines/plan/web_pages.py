@@ -109,15 +109,16 @@ def build_table5_page(plan: Plan, target: str) -> Stage:
             "RGB student, on pseudo-labels": run["initial"],
             "RGB student, on labels": run["model"],
         }
+    titles_and_captions = {row["method"]: (row["title"], row["caption"]) for row in rows}
     if run := first_runs.get("random"):
-        models["Random initialisation, on labels"] = run["model"]
+        models[f"{titles_and_captions['random'][0]}, on labels"] = run["model"]
     histories = {
         title: Path(model).with_name("history.parquet").as_posix()
         for title, model in models.items()
     }
     return Stage(
         {"target": target, "datasets": datasets, "clustering": clustering}
-        | {"titles_and_captions": {row["method"]: (row["title"], row["caption"]) for row in rows}}
+        | {"titles_and_captions": titles_and_captions}
         | {"histories": [*histories.items()]}
         | {"is_synthetic": plan.datasets.adapter(plan.dataset(target)).is_generated},
         # The report also reads pseudo-labels, flow and histories, which exist once its table does.

@@ -17,6 +17,7 @@ from pipelines.io.csv_rows import Table as CsvTable
 from pipelines.io.errors import did_you_mean, listed
 from pipelines.io.provenance import project_folder
 from pipelines.plan import artifacts
+from pipelines.settings.methods import as_built
 from pipelines.tables.definition import read_definition
 from pipelines.tables.scope import for_display, shared_remarks, without_remarks
 
@@ -123,7 +124,8 @@ def _without_rows_not_run(path: Path) -> tuple[CsvTable, str]:
     titles = {}
     if path.stem.endswith("_table5") and table.columns[0] == "method":
         defined = read_definition(project_folder() / "workflow/tables/table5.yaml").rows_by_key()
-        titles = {method: row.name for method, row in defined.items()}
+        backbones = {row.values["method"]: row.values.get("backbone", "") for row in table.rows}
+        titles = {key: as_built(row.name, backbones.get(key, "")) for key, row in defined.items()}
     rows, not_run = for_display([row.values for row in table.rows], titles)
     return table._replace(rows=[CsvRow(*row) for row in enumerate(rows)]), not_run
 

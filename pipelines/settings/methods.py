@@ -1,7 +1,9 @@
 """The methods available in every preset, and their display names."""
 
+import re
 from typing import Literal, NamedTuple
 
+from pipelines.io.code_files import is_reference
 from pipelines.settings.values import Modality
 
 
@@ -67,6 +69,8 @@ ROWS_WITHOUT_NETWORK = ("idt_svm", *FEATURE_ROWS)
 TEACHERS = ("motion_teacher", "appearance_teacher")
 # Random initialisation, trained on as many clips as all stages of MotionFit together.
 EQUAL_COMPUTE = "random_equal_compute"
+# These start from the backbone as its builder returns it.
+RANDOM_ROWS = ("random", EQUAL_COMPUTE)
 # The fast student of the default model; also the name of its section in a preset.
 STUDENT = "rgb_student"
 # Methods that tables can have in addition to those of a preset.
@@ -105,6 +109,27 @@ METHOD_NAMES = {
 def method_name(method: str) -> str:
     """Return a method's display name; user-defined recipes keep their own."""
     return METHOD_NAMES.get(method, method.replace("_", " "))
+
+
+# What our names, claims, legends and notes call the network of `RANDOM_ROWS`.
+_RANDOM_NETWORK = re.compile(
+    "random initialisation|trained from scratch|^random weights|an untrained network"
+    "|untrained(?= and frozen)",
+    re.IGNORECASE,
+)
+
+
+def as_built(text: str, backbone: str) -> str:
+    """Reword a text about `RANDOM_ROWS` for a user's backbone, which may load pretrained weights.
+
+    >>> as_built("MoSI beats random initialisation", "net.py:mc3")
+    'MoSI beats net.py:mc3 as built'
+    >>> as_built("Random initialisation", "r3d-18")
+    'Random initialisation'
+    """
+    if not is_reference(backbone):
+        return text
+    return _RANDOM_NETWORK.sub(lambda _: f"{backbone} as built", text)
 
 
 # The choices of `motion pretrain`, and the end of the name of its settings file and target.

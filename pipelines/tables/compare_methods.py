@@ -14,7 +14,7 @@ from pipelines.io.atomic import atomic_path
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.errors import ContractError, remedy
 from pipelines.io.scores import rounded_score, score_text
-from pipelines.settings.methods import method_name
+from pipelines.settings.methods import as_built, method_name
 
 
 class MethodConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -135,11 +135,13 @@ class CompareMethods(Arguments):
     methods: tuple[MethodConfig, ...]
     videos: Files  # One manifest per split.
     out: Output
+    own_backbone: str = ""  # FILE.py:NAME, if the networks have a user's backbone.
 
 
 def main(args: CompareMethods) -> None:
     videos = [video for path in args.videos for video in read_manifest(path, "select_split")]
     rows = compare(args.methods, {v.video_id: v.group for v in videos if v.group})
+    rows = [msgspec.structs.replace(r, name=as_built(r.name, args.own_backbone)) for r in rows]
     with atomic_path(args.out) as partial:
         write_comparison(partial, rows)
     for row in rows:

@@ -5,11 +5,12 @@ from pathlib import Path
 
 import msgspec
 
+from pipelines.io.code_files import is_reference
 from pipelines.io.csv_rows import read_table
 from pipelines.tables.counts_store import TableCounts
 from pipelines.tables.gains import gain_lines
 from pipelines.tables.measures import measure_lines
-from pipelines.tables.publication import Row, grid, remarked_grid, spread
+from pipelines.tables.publication import Row, grid, markdown_text, remarked_grid, spread
 from pipelines.tables.runs_store import comparisons
 from pipelines.tables.table_config import TableConfig
 
@@ -97,6 +98,9 @@ def markdown(table: TableConfig, rows: Sequence[Row]) -> list[str]:
         "Top-1 in percent: mean over splits of the mean over seeds +- sample standard",
         "deviation over splits (over seeds where there is one split).",
     ]
+    for row in table.rows:
+        if row.method == "random" and is_reference(row.backbone):
+            lines[2:2] = [f"The row random is {markdown_text(row.title)}."]
     pairs = comparisons([run for row in table.rows for run in row.runs])
     if len(pairs):
         is_single = all(row["num_seeds"] in ("", 1) for row in rows)

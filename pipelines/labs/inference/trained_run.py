@@ -50,7 +50,7 @@ from pipelines.labs.inference.paths import predictions_of
 from pipelines.models.encoder_files import EncoderInput, architecture, licence, weights_digest
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.evaluation import ViewsConfig
-from pipelines.settings.methods import method_name
+from pipelines.settings.methods import as_built, method_name
 from pipelines.settings.training import LabelsConfig
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
@@ -95,6 +95,12 @@ class TrainedRun:
     @property
     def method(self) -> str:
         return self.folder.parts[-3]
+
+    @property
+    def method_title(self) -> str:
+        config = self.members[0].config
+        backbone = config.backbone if isinstance(config, NetworkConfig) else ""
+        return as_built(method_name(self.method), backbone)
 
     @property
     def clip_seconds(self) -> float:
@@ -382,7 +388,7 @@ def model_card(
     first = runs[0]
     fitted_on = [*first.train, *first.test] if is_refitted else first.fitted_on
     counts = Counter(str(video.label) for video in fitted_on)
-    methods = dict.fromkeys(method_name(run.method) for run in runs)
+    methods = dict.fromkeys(run.method_title for run in runs)
     weights = dict.fromkeys(weights for run in runs for weights in run.starting_weights)
     lines = [
         f"# {as_text(name)}",

@@ -51,3 +51,14 @@ def test_curves_run_along_x_without_what_is_not_known():
     assert axes.get_xscale() == "log"
     assert [text.get_text() for text in axes.get_xticklabels()] == ["2", "8"]
     assert axes.figure.get_suptitle() == "demo: K"
+
+
+def test_a_legend_does_not_call_an_own_backbone_random():
+    curves = {"random initialisation": {"k2": 2}}
+    definition = CurveDefinition(x="labels", measures=("top1",), curves=curves)
+    own = MEASURED.assign(method="random", backbone="net.py:build")
+
+    (legend,) = draw_table_curves(own, definition, "demo").legends
+
+    labels = {text.get_text() for text in legend.get_texts()}
+    assert labels == {"net.py:build as built", "random initialisation, published"}

@@ -134,7 +134,25 @@ def test_latex_names_a_row_with_its_own_backbone_by_its_title_or_method(plan_wit
 
     names = build_latex_table(plan, "smoke", "mine").settings["names"]
 
-    assert names == {"timm": "ImageNet", "probe": "Random initialisation, probe"}
+    assert names == {"timm": "ImageNet", "probe": "net.py:Net as built, probe"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("table", ["table5", "leaderboard", "verdicts", "idt_table2"])
+def test_only_the_baseline_of_an_own_backbone_gets_another_name(make_plan, table):
+    def texts(**preset):
+        plan = make_plan(presets={"smoke": preset})
+        names = build_latex_table(plan, "smoke", table).settings["names"].values()
+        planned = rows(plan, table)
+        return [*names, *(row[key] for row in planned for key in ("title", "note"))]
+
+    Path("net.py").write_text("def build(): ...")
+    built_in, own = texts(), texts(backbones={"appearance": "net.py:build"})
+
+    is_random = re.compile("random initialisation|from scratch|untrained", re.IGNORECASE).search
+    assert any(map(is_random, built_in))
+    assert ["as built" in text for text in own] == [bool(is_random(text)) for text in built_in]
+    assert not any(map(is_random, own))
 
 
 @pytest.mark.slow

@@ -215,6 +215,14 @@ def test_a_papers_table_keeps_its_status_and_says_each_reason_once(results):
     assert lines[5][0] == "random:"
 
 
+def test_table_5_names_an_own_backbone(results):
+    (results / "mine_table5.csv").write_text(
+        "method,backbone,top1_mean,status,reason\nrandom,net.py:build,70.0,measured,\n"
+    )
+
+    assert shown(200, "results/mine_table5.csv")[1][:3] == ["net.py:build", "as", "built"]
+
+
 def test_table_5_has_the_papers_names_and_one_line_for_rows_that_were_not_run(results):
     (results / "mine_table5.csv").write_text(
         "method,top1_mean,published_top1,status,reason\n"

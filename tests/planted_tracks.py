@@ -122,8 +122,9 @@ class Workspace:
         )
         return out
 
-    def fit(self, limit=1.0, variance=0.9, seed=0, **changes):
-        config = {"pca": {"variance": variance}, "gmm": {**GMM, **changes}, "seed": seed}
+    def fit(self, limit=1.0, variance=0.9, seed=0, include_hog=True, **changes):
+        pca = {"variance": variance, "include_hog": include_hog}
+        config = {"pca": pca, "gmm": {**GMM, **changes}, "seed": seed}
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("PIPELINE_MAX_SKIPPED_FRACTION", str(limit))
             run_command(

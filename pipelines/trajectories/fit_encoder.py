@@ -20,7 +20,7 @@ from pipelines.io.progress import Progress, counted
 from pipelines.settings.motion import GmmConfig, PcaConfig
 from pipelines.trajectories.mixture import DiagonalMixture, MixtureFit, fit_mixture
 from pipelines.trajectories.sample_descriptors import read_sample
-from pipelines.trajectories.tracks import NUM_DESCRIPTORS
+from pipelines.trajectories.tracks import HOG_COLUMNS, NUM_DESCRIPTORS
 from pipelines.video.probed_files import check_skipped_share, read_problems
 
 # Streaming PCA of N descriptors with F columns, keeping D axes.
@@ -156,6 +156,8 @@ def main(args: FitEncoder) -> None:
     scatter, num_videos = ScatterAccumulator(NUM_DESCRIPTORS), 0
     for path in counted(shards, len(shards), "fit PCA", "shards"):
         for _, descriptors in read_sample(path):
+            if not args.pca.include_hog:
+                descriptors[:, HOG_COLUMNS] = 0  # Constant columns get no weight in any axis.
             scatter.add(descriptors)
             num_videos += 1
     check_skipped_share(read_problems("sample_descriptors", *args.skipped_tables), num_videos)

@@ -34,6 +34,7 @@ INFO_COLUMNS = (
 NUM_INFO = len(INFO_COLUMNS)
 
 NUM_DESCRIPTORS = 2 * LENGTH + 396
+HOG_COLUMNS = slice(2 * LENGTH, 2 * LENGTH + 96)
 
 
 class TrackBatch(NamedTuple):

@@ -28,6 +28,16 @@ def test_axes_are_those_of_the_joint_sample(workspace):
         assert stored.attrs["num_videos"] == 8
 
 
+def test_without_hog_the_projection_is_a_pca_of_the_other_columns(workspace):
+    rows = sampled(workspace)
+    other_columns = np.delete(rows, np.arange(30, 126), axis=1).astype(np.float64)
+    expected = PCA(0.9, svd_solver="full").fit_transform(other_columns)
+
+    axes, _ = read_encoder(workspace.fit(include_hog=False))
+
+    np.testing.assert_allclose(axes.project(rows), expected, atol=1e-3)
+
+
 def test_the_mixture_describes_the_projected_sample(workspace):
     rows = sampled(workspace)
 

@@ -8,10 +8,12 @@ from pipelines.trajectories.camera import (
     NUM_KEYPOINTS,
     CameraMotion,
     background_mask,
+    fit_affine,
     fit_homography,
     match_hamming,
     stabilised,
     strongest_keypoints,
+    subtract_affine,
     tracked_corners,
 )
 from tests.unit.trajectories.conftest import texture
@@ -132,3 +134,40 @@ def test_bits_are_matched_as_by_opencv():
     assert len(matches) > 20
     np.testing.assert_array_equal(found[0], [match.queryIdx for match in matches])
     np.testing.assert_array_equal(found[1], [match.trainIdx for match in matches])
+
+
+ZOOM_AND_ROLL = np.array([[1.01, 0.02, -3], [-0.02, 1.01, 2]])
+
+
+def camera_flow(affine, side_px, scale=1.0):
+    """The flow (H, W, 2) of an affine map, on a level with `scale` frame px per px."""
+    pixels = np.dstack(np.meshgrid(*[np.arange(side_px, dtype=np.float32)] * 2))
+    return cv2.transform(scale * pixels, affine) / scale - pixels
+
+
+def test_the_affine_model_ignores_people_even_if_they_fill_most_of_the_frame():
+    field, points = camera_flow(ZOOM_AND_ROLL, 100), grid(400).round() % 100
+    field[:, :70] = 6, 0
+    person = np.array([[0, 0, 69, 99]], np.float32)
+
+    assert fit_affine(points, person, field, 1.0) == pytest.approx(ZOOM_AND_ROLL, abs=1e-3)
+    assert fit_affine(points, NOBODY, field, 1.0)[:, 2] == pytest.approx([6, 0], abs=1e-3)
+
+
+@pytest.mark.parametrize(("num_points", "noise_px"), [(0, 0), (50, 0), (200, 30)])
+def test_too_few_points_or_inliers_give_no_affine_model(num_points, noise_px):
+    field = np.random.default_rng(0).normal(0, noise_px, (100, 100, 2)).astype(np.float32)
+
+    assert fit_affine(grid(num_points), NOBODY, field, 1.0) is None
+
+
+@pytest.mark.parametrize("scale", [1.0, 2.0])
+def test_subtracting_the_camera_leaves_the_own_motion_within_the_view(scale):
+    field = camera_flow(ZOOM_AND_ROLL, 50, scale) + np.float32([1, -2])
+
+    residual = subtract_affine(field, ZOOM_AND_ROLL, scale)
+
+    assert residual.dtype == np.float32
+    np.testing.assert_allclose(residual[12:38, 12:38], np.tile([1, -2], (26, 26, 1)), atol=1e-4)
+    assert not residual[[0, -1]].any()
+    assert not residual[:, [0, -1]].any()

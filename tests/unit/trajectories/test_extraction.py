@@ -18,7 +18,7 @@ from tests.unit.trajectories.conftest import (
     texture,
 )
 
-PLAIN = TrajectoryParameters()
+PLAIN, AFFINE = TrajectoryParameters(), TrajectoryParameters(camera_model="affine")
 BLOCKS = {
     "trajectory": slice(0, 30),
     "hog": slice(30, 126),
@@ -128,14 +128,26 @@ def shaken(num_frames):
 
 
 @pytest.mark.slow
-def test_tracks_that_follow_the_camera_are_left_out():
+@pytest.mark.parametrize("parameters", [PLAIN, AFFINE])
+def test_tracks_that_follow_the_camera_are_left_out(parameters):
     still = TrajectoryParameters(camera_motion=False)
 
     num_still = len(rows_of(shaken(17), still))
 
     assert num_still > 500
     # None along the border either, where the next frame does not show what this one does.
-    assert list(extract_trajectories(shaken(17), PLAIN, None)) == []
+    assert list(extract_trajectories(shaken(17), parameters, None)) == []
+
+
+@pytest.mark.slow
+def test_both_camera_models_describe_a_square_under_a_pan_alike():
+    # The square moves 2 px a frame over the ground, and the camera 1 px in the same direction.
+    world = moving_patch(18, size=(120, 200))
+    frames = [frame[:, number : number + 160] for number, frame in enumerate(world)]
+    homography, affine = (rows_of(frames, parameters) for parameters in (PLAIN, AFFINE))
+
+    assert len(affine) == pytest.approx(len(homography), rel=0.2)
+    assert np.corrcoef(affine[:, 10:].mean(axis=0), homography[:, 10:].mean(axis=0))[0, 1] > 0.95
 
 
 def test_boxes_shrink_with_the_frames(tmp_path, make_video, monkeypatch):

@@ -23,7 +23,7 @@ from pipelines.costs.estimates import (
     estimate_from_samples,
     measured_throughputs,
 )
-from pipelines.costs.hardware import Throughputs, local_throughputs, slowness
+from pipelines.costs.hardware import Throughputs, flow_slowness, local_throughputs, slowness
 from pipelines.costs.job_time import JobTime, describe_data_wait
 from pipelines.costs.planned_work import WORK, job_groups
 from pipelines.costs.schedule import Demand, Resources, makespan
@@ -34,6 +34,7 @@ from pipelines.costs.work import (
     TYPICAL_VIDEOS,
     Clustering,
     Jobs,
+    Preprocessing,
     Training,
     TypicalVideo,
 )
@@ -122,7 +123,8 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
     times: dict[tuple[Job, bool, bool], JobTime] = {}
     for (summary, members), line in zip(groups, table.to_dict("records"), strict=True):
         is_on_gpu = num_gpus > 0 and pd.notna(line["gpu_hours"])
-        hours = line["gpu_hours"] if is_on_gpu else line["cpu_hours"] * slowness()
+        slowdown = flow_slowness() if isinstance(summary.work, Preprocessing) else slowness()
+        hours = line["gpu_hours"] if is_on_gpu else line["cpu_hours"] * slowdown
         if pd.isna(hours):
             unmeasured |= {summary.rule} if summary.work else set()
             continue

@@ -49,6 +49,26 @@ def slowness() -> float:
     return max(1.0, measured_throughputs()["matrix product", "", "cpu"] / per_hour)
 
 
+@functools.cache
+def flow_slowness() -> float:
+    """Return this CPU's time for Farneback's optical flow, relative to the reference CPU's.
+
+    A CPU with wide vector units can be fast at matrix products and yet three times slower at
+    decoding, flow and tracking.
+    """
+    import cv2
+
+    image = np.random.default_rng(0).integers(256, size=(96, 128), dtype=np.uint8)
+    # A call of 2 ms is seldom interrupted, even on a busy machine.
+    farneback = cv2.FarnebackOpticalFlow.create(numIters=3)
+    flow = functools.partial(farneback.calc, image, np.roll(image, 1), None)
+    num_threads = cv2.getNumThreads()
+    cv2.setNumThreads(1)
+    seconds = min(timeit.repeat(flow, number=1, repeat=10))
+    cv2.setNumThreads(num_threads)
+    return measured_throughputs()["farneback", "", "cpu"] * seconds / 3600 / (image.size / 1e6)
+
+
 class Throughputs(NamedTuple):
     values: Measured
     gpu: str  # The GPU that they are for.

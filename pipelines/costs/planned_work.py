@@ -38,7 +38,7 @@ from pipelines.plan.plan import Plan
 from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.plan.storage import codec_for, codec_of
 from pipelines.settings.clips import ClipConfig, FramesConfig
-from pipelines.settings.motion import ImagesConfig, Tvl1Parameters
+from pipelines.settings.motion import ImagesConfig, TrajectoryParameters, Tvl1Parameters
 from pipelines.settings.sections import Section
 from pipelines.settings.training import RecipeConfig, Trainable, trained_stages
 from pipelines.settings.values import ENCODER_PREFIX
@@ -299,9 +299,11 @@ def _tracking(_: Plan, stage: Stage) -> Work | None:
     if "tracks" in stage.made_from:
         return None
     num_videos = stage.settings.get("sample", {}).get("num_videos")
-    max_scales = stage.settings["tracks"]["max_scales"]
+    height_px = stage.settings["max_height_px"]
+    tracks = msgspec.convert(stage.settings["tracks"], TrajectoryParameters)
     is_stored = stage.command == "track_trajectories"
-    return Tracking(stage.settings["max_height_px"], num_videos, max_scales, is_stored)
+    fits_homography = tracks.camera_motion and tracks.camera_model == "homography"
+    return Tracking(height_px, num_videos, tracks.max_scales, is_stored, fits_homography)
 
 
 def _people(_: Plan, stage: Stage) -> Work | None:

@@ -28,6 +28,8 @@ PAIR_COLUMNS = 200
 LARGE_FRAME_PX = 240
 # The HOG detector was measured on frames of 320 x 240 px, which it enlarges to this area.
 MEASURED_HOG_MP = 480 * 360 / 1e6
+# Tracking with the affine camera model, or with none, takes this share of the time.
+EFFORT_WITHOUT_HOMOGRAPHY = 0.57
 
 
 class TypicalVideo(NamedTuple):
@@ -142,7 +144,8 @@ class Decoding(Task):
         source_mp, stored_mp = _source_mp(videos), _stored_mp(videos, self.frames)
         speeds, size = (("decode", ""),), (frame_store(self.frames.size), self.codec)
         volume = Volume(source_mp, "MP of source frames", speeds, "frames", size, stored_mp, False)
-        return volume._replace(cpu_work=(("store", f"frames {self.codec}", stored_mp),))
+        storing = "store", f"frames {self.codec}", stored_mp
+        return volume._replace(cpu_work=(_conversion(videos, self.frames), storing))
 
 
 class FlowExtraction(Task):
@@ -162,8 +165,8 @@ class FlowExtraction(Task):
         is_on_gpu = self.artifact != "flow" and self.method in FLOW_NETWORKS
         size = (self.kind, self.codec)
         volume = Volume(amount, "MP of flow", speeds, self.artifact, size, amount, is_on_gpu)
-        decoding = (("decode", "", _source_mp(videos)),) if self.decodes_videos else ()
-        return volume._replace(effort=self.effort, cpu_work=decoding)
+        decoding = ("decode", "", _source_mp(videos)), _conversion(videos, self.frames)
+        return volume._replace(effort=self.effort, cpu_work=decoding if self.decodes_videos else ())
 
 
 class ImageExtraction(Task):
@@ -196,6 +199,7 @@ class Tracking(Task):
     num_videos: int | None = None
     max_scales: int = TrajectoryParameters().max_scales
     is_stored: bool = False
+    fits_homography: bool = True
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         def megapixels(video: AnyVideo) -> float:
@@ -207,12 +211,16 @@ class Tracking(Task):
         share = min(1.0, (self.num_videos or len(videos)) / max(1, len(videos)))
         amount = share * _sum(videos, megapixels)
         # The speed was measured on a whole pyramid, whose levels halve in area.
-        effort = 1 - 0.5**self.max_scales
-        volume = Volume(amount, "MP of frames", speeds, "vectors", None, 0, False, effort=effort)
+        pyramid = 1 - 0.5**self.max_scales
+        effort = 1.0 if self.fits_homography else EFFORT_WITHOUT_HOMOGRAPHY
+        num_frames = share * _sum(videos, lambda video: video.num_frames)
+        overhead = (("trajectories", "per frame", effort * num_frames),)
+        volume = Volume(amount, "MP of frames", speeds, "vectors", None, 0, False)
+        volume = volume._replace(effort=effort * pyramid, cpu_work=overhead)
         if not self.is_stored:
             return volume
         size = ("trajectories", "")
-        return volume._replace(artifact="trajectories", size=size, num_stored=amount * effort)
+        return volume._replace(artifact="trajectories", size=size, num_stored=amount * pyramid)
 
 
 class PeopleDetection(Task):
@@ -377,18 +385,10 @@ class FrameEncoding(Task):
         return Volume(amount, "MP of frames", speeds, "features", size, count)
 
 
+# Work on frames, whose time on a CPU does not follow that of matrix products.
+Preprocessing = Decoding | FlowExtraction | ImageExtraction | Tracking | PeopleDetection
 Work = (
-    Encoding
-    | FrameEncoding
-    | Decoding
-    | FlowExtraction
-    | ImageExtraction
-    | Tracking
-    | PeopleDetection
-    | Clustering
-    | Training
-    | Testing
-    | FeatureExtraction
+    Preprocessing | Encoding | FrameEncoding | Clustering | Training | Testing | FeatureExtraction
 )
 
 
@@ -427,6 +427,12 @@ def frame_store(size: Size) -> str:
 
 def _source_mp(videos: Iterable[AnyVideo]) -> float:
     return _sum(videos, lambda video: video.num_frames * video.height * video.width) / 1e6
+
+
+def _conversion(videos: Iterable[AnyVideo], frames: FramesConfig) -> tuple[str, str, float]:
+    """Return the work of resizing the frames that subsampling keeps, and converting them to RGB."""
+    pixels = _sum(videos, lambda video: stored_frames(video, frames) * video.height * video.width)
+    return "convert", "", pixels / 1e6
 
 
 def _stored_mp(videos: Iterable[AnyVideo], frames: FramesConfig) -> float:

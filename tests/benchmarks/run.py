@@ -29,7 +29,7 @@ STAGES = (
     *("frames", "motion", "storage", "trajectories", "clips", "loader", "training"),
     *("samples", "batches"),
     *("evaluation", "own_clips", "recordings", "labelled_video", "memory", "step_memory"),
-    *("editor", "growth", "gpu"),
+    *("editor", "growth", "forecast", "gpu"),
 )
 
 log = logging.getLogger(__name__)

@@ -66,7 +66,8 @@ def pretend_full_size(num_cores):
         count = VIDEOS_PER_FILE.get(videos.dataset, 1) * videos.num_videos
         return like(replace(videos, num_videos=count), sample)
 
-    work.Videos.like, forecast.slowness = scaled, lambda: 1.0
+    work.Videos.like = scaled
+    forecast.slowness = forecast.flow_slowness = lambda: 1.0
     work.TYPICAL_VIDEOS["folder"] = work.TYPICAL_VIDEOS["kinetics"]  # For kinetics400_val.
     storage.is_large = lambda plan, dataset: dataset.startswith("kinetics")
     cores.memory_mb = lambda: 64_000

@@ -193,6 +193,24 @@ def test_tracking_on_one_scale_takes_half_the_time_of_a_pyramid():
     assert one_scale == pytest.approx(pyramid / 2, rel=0.01)
 
 
+def test_tracking_has_a_cost_for_each_frame_of_the_sampled_videos():
+    measured = {("trajectories", "", "cpu"): 1e9, ("trajectories", "per frame", "cpu"): 50.0}
+    jobs = [Jobs("sample_descriptors", 1, work.Tracking(96, num_videos=2), (ALL,))]
+
+    table = estimate(jobs, {"mine": [video(n) for n in range(7)]}, measured)
+
+    assert table["cpu_hours"][0] == pytest.approx(2 * 100 / 50)
+
+
+def test_only_the_frames_that_subsampling_keeps_are_converted():
+    measured = {("decode", "", "cpu"): 1e9, ("convert", "", "cpu"): 1.0}
+    jobs = [Jobs("decode_frames", 1, work.Decoding(replace(FRAMES, target_fps=7.5)), (ALL,))]
+
+    table = estimate(jobs, {"mine": [video(0)]}, measured)
+
+    assert table["cpu_hours"][0] == pytest.approx(25 * 0.0768)
+
+
 def test_loading_is_counted_apart_for_every_visit_of_a_video():
     measured = MEASURED | {("load", "frames", "cpu"): 2.0, ("load", "motion maps", "cpu"): 8.0}
     loading = work.Loading("frames", (100, 200), 16), work.Loading("motion maps", 120, 32)

@@ -1,6 +1,8 @@
 from pathlib import Path
 from types import SimpleNamespace
 
+import cv2
+import numpy as np
 import pytest
 
 from pipelines.costs import hardware, loader_memory
@@ -236,7 +238,7 @@ def test_a_validation_adds_the_memory_of_up_to_eight_workers(make_plan, change):
 @pytest.fixture
 def on_videos(make_plan, monkeypatch):
     """Forecast a rule of trajectories on videos of 10 s."""
-    monkeypatch.setattr("pipelines.costs.forecast.slowness", lambda: 1.0)
+    monkeypatch.setattr("pipelines.costs.forecast.flow_slowness", lambda: 1.0)
 
     def estimate(function, height, width, *names, changes=""):
         videos = [TypicalVideo(300, 30.0, height, width)]
@@ -246,6 +248,44 @@ def on_videos(make_plan, monkeypatch):
         return forecast(plan, {job: Demand(Resources(1), 720, [])}, Resources(1))
 
     return estimate
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("calibration", "expected"), [("flow_slowness", [3, 1]), ("slowness", [1, 3])]
+)
+def test_each_job_is_scaled_by_its_own_kind_of_work(
+    on_videos, training, monkeypatch, calibration, expected
+):
+    def seconds():
+        tracking = on_videos(track_trajectories, 240, 320).seconds_by_rule["track_trajectories"]
+        return np.array([tracking, training().seconds_by_rule["finetune"]])
+
+    on_reference = seconds()
+    monkeypatch.setattr(f"pipelines.costs.forecast.{calibration}", lambda: 3.0)
+
+    assert seconds() / on_reference == pytest.approx(expected)
+
+
+def test_the_calibration_keeps_the_threads_of_opencv():
+    num_threads = cv2.getNumThreads()
+    cv2.setNumThreads(2)
+    try:
+        assert hardware.flow_slowness.__wrapped__() > 0
+        assert cv2.getNumThreads() == 2
+    finally:
+        cv2.setNumThreads(num_threads)
+
+
+@pytest.mark.slow
+def test_the_affine_camera_model_saves_time_but_no_disk_space(on_videos):
+    homography, affine = (
+        on_videos(track_trajectories, 240, 320, changes=changes).total
+        for changes in ("", "trajectories.tracks.camera_model=affine")
+    )
+
+    assert 0.4 < affine.cpu_hours / homography.cpu_hours < 0.7
+    assert affine.disk_gb == homography.disk_gb
 
 
 @pytest.mark.slow

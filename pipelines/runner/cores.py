@@ -152,11 +152,12 @@ class Cores:
         Slurm would refuse more than its largest node has. A job with more than the default
         workers was sized for the smallest node, and stays within that.
         """
+        limit_mb: float = self._compute["scheduler"]["max_memory_mb"] or math.inf
         if self._compute["num_workers"] is None and num_workers > DEFAULT_WORKERS:
-            return self._cluster.memory_mb_per_gpu_node(rule)
+            return min(limit_mb, self._cluster.memory_mb_per_gpu_node(rule))
         if num_workers and self.is_for_cluster_gpus():
-            return self._cluster.max_memory_mb(rule)
-        return math.inf
+            return min(limit_mb, self._cluster.max_memory_mb(rule))
+        return limit_mb
 
     def _per_process(
         self,

@@ -154,6 +154,7 @@ class SchedulerConfig(Config):
     project: str | int = ""  # Project or account to charge; in HTCondor, the accounting group.
     # The queues' time limit, to which longer requests are lowered.
     max_minutes: Count | None = None
+    max_memory_mb: Count | None = None  # The most that a node gives a job; retries ask for no more.
     options: str = ""  # Further options of the submit command, quoted as in a shell.
     gpu_options: str = ""  # The same, added for the jobs with a GPU.
     parallel_environment: str = "smp"  # Grid Engine's name for several cores of one node.

@@ -14,6 +14,7 @@ from typing import Any
 from pipelines.io.errors import PipelineError
 from pipelines.runner import slurm
 from pipelines.runner.jobs import pdb_command
+from pipelines.runner.schedulers import MESSAGES
 from pipelines.runner.slurm import CountWorkers, assume_most_workers
 from pipelines.runner.terminal import job_name
 
@@ -53,7 +54,7 @@ class Failures(logging.Handler):
         super().__init__()
         self._count_workers = count_workers
         self.started: dict[int, Attempts] = {}
-        self._group_logs: dict[int, list[str]] = {}
+        self._group_errors: dict[int, Mapping[str, Any]] = {}
         self._start_ns = time.time_ns()
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -70,20 +71,22 @@ class Failures(logging.Handler):
             )
         elif event == "group_error":
             for about in fields["job_error_info"]:
-                self._group_logs[about["jobid"]] = fields["aux_logs"]
+                self._group_errors[about["jobid"]] = fields
         elif event == "job_error" and fields["jobid"] in self.started:
             self._add_reason(self.started[fields["jobid"]], fields)
 
     def _add_reason(self, job: Attempts, fields: Mapping[str, Any]) -> None:
-        logs = [*fields["log"], *self._group_logs.get(fields["jobid"], ())]
+        group = self._group_errors.get(fields["jobid"], {})
+        logs = [*fields["log"], *group.get("aux_logs", ())]
         lines = [_lines(log) for log in logs] or [[]]
         if logs and _modified(logs[0]) == job.log_time:
             lines[0] = []
         message = _FILLER.sub("", fields.get("rule_msg") or "")
-        if fields["jobid"] in self._group_logs and len(logs) == 1:
+        if group and not group.get("external_jobid"):
             message = "Its group was not submitted; Snakemake shows why only without --groups."
         executor_lines = [line for log in lines[1:] for line in log]
         parts = slurm.explain(job.rule, message, executor_lines, job.num_workers)
+        parts += _scheduler_reason(fields, group)
         is_explained = bool({*parts} - {"Slurm reports FAILED."})
         reason = "\n".join(filter(None, [reason_in(lines[0], is_explained), *parts]))
         job.reasons.append(reason if len(reason) <= MAX_REASON else f"{reason[:MAX_REASON]} ...")
@@ -136,6 +139,11 @@ def reason_in(lines: Sequence[str], is_explained: bool = False) -> str:
         return "the disk is full, so that it could not even write its log"
     last = f" after: {reason}" if reason else ", before it logged anything"
     return "" if is_explained else f"it was probably killed for lack of memory or time{last}"
+
+
+def _scheduler_reason(fields: Mapping[str, Any], group: Mapping[str, Any]) -> list[str]:
+    external_id = (group or fields.get("aux", {})).get("external_jobid")
+    return [*filter(None, _lines(f"{MESSAGES}/{external_id}.reason"))]
 
 
 def _lines(path: str) -> list[str]:

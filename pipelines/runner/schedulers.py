@@ -4,14 +4,15 @@ import logging
 import os
 import shutil
 import subprocess
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import project_folder
 from pipelines.plan.job import Snakemake
 from pipelines.runner.jobs import requests_gpu
+from pipelines.runner.watching import repeating
 from pipelines.settings.sections import Section
 
 # By this variable, the submit commands of our profiles find their scripts.
@@ -19,6 +20,8 @@ FOLDER_VARIABLE = "PIPELINE_SCHEDULERS"
 SUBMIT = " submit {name} {threads} {resources.mem_mb} {resources.runtime} {resources.gpu}"
 # common.sh keeps a file ID.job there, from a job's submission until its end is noticed.
 RECORDS = Path("logs/cluster")
+# Its messages for the user: *.warning, and ID.reason for a failed job.
+MESSAGES = Path(".snakemake/scheduler_messages")
 
 log = logging.getLogger(__name__)
 
@@ -47,17 +50,37 @@ def connect(settings: Snakemake, compute: Section) -> None:
         os.environ[f"PIPELINE_SCHEDULER_{key.upper()}"] = str(value)
 
 
+def showing_warnings() -> AbstractContextManager[None]:
+    """Log each warning of the scripts once. Their own output would miss the run's log."""
+    shutil.rmtree(MESSAGES, ignore_errors=True)
+    shown: set[Path] = set()
+
+    def show() -> None:
+        for path in sorted({*MESSAGES.glob("*.warning")} - shown):
+            shown.add(path)
+            log.warning(path.read_text("utf-8", errors="replace").strip())
+
+    return repeating(show, seconds=2)
+
+
 @contextmanager
-def cancelling(settings: Snakemake) -> Iterator[None]:
-    """Cancel this run's jobs if it is interrupted: Snakemake misses those that it is checking."""
+def cancelling(settings: Snakemake) -> Iterator[Callable[[], None]]:
+    """Cancel this run's jobs if it is interrupted: Snakemake misses those that it is checking.
+
+    It yields the function that does so, for an exit without an exception.
+    """
     earlier = {*RECORDS.glob("*.job")}
-    try:
-        yield
-    except BaseException:
+
+    def cancel() -> None:
         ids = sorted(path.stem for path in {*RECORDS.glob("*.job")} - earlier)
         if ids and settings.cancel_cmd:
             # The scheduler complains of those that have ended.
             subprocess.run([settings.cancel_cmd, *ids], capture_output=True, check=False)
+
+    try:
+        yield cancel
+    except BaseException:
+        cancel()
         raise
 
 

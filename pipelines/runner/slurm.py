@@ -30,6 +30,7 @@ PARTITION_FILE_VARIABLE = "SNAKEMAKE_SLURM_PARTITIONS"
 # partition, whereas Slurm says what is wrong.
 ANY_NUMBER_OF_GPUS = 1_000_000
 TIMEOUT_SECONDS = 60
+PAUSE_SECONDS = 10  # Between two rounds of the plugin.
 # A line of `sinfo`. "32+" means that the nodes have 32 cores or more.
 _NODES = re.compile(r"^(\S+)\|(\w+)\|(\S+)\|(\d+)\+?\|(\d+)\+?\|(.*)", re.MULTILINE)
 _MIG_SLICES = r"\bgpu:[^:,(]*\dg\.\d+gb[^:,(]*:\d+"  # such as gpu:a100_1g.5gb:28
@@ -65,6 +66,21 @@ def ask(*command: str) -> str | None:
             timeout=TIMEOUT_SECONDS,
         ).stdout
     return None
+
+
+def shorten_pauses(workflow: Snakemake, settings: Snakemake) -> None:
+    """Space the plugin's queries by its rate limit, since a run ends only after a pause."""
+    seconds, remote = settings.init_seconds_before_status_checks, workflow.remote_execution_settings
+    # If Slurm forgets ended jobs within three pauses, the plugin must go on choosing `sacct`.
+    retention = re.search(r"MinJobAge *= *(\d+)", ask("scontrol", "show", "config") or "")
+    if seconds > PAUSE_SECONDS and retention and int(retention[1]) >= 3 * seconds:
+        settings.init_seconds_before_status_checks = PAUSE_SECONDS
+        remote.max_status_checks_per_second = min(remote.max_status_checks_per_second, 1 / seconds)
+
+
+def is_elsewhere(resources: Mapping[str, Any]) -> bool:
+    """Return whether a job goes to another Slurm cluster than the login node's."""
+    return any(map(resources.get, ("cluster", "clusters", "slurm_cluster")))
 
 
 class Partition(NamedTuple):
@@ -382,8 +398,7 @@ class Cluster:
         """Raise a ConfigError if a job needs a GPU and would go to a partition that has none."""
         for job in jobs if self._partitions else ():
             resources = job.resources
-            is_elsewhere = any(map(resources.get, ("cluster", "clusters", "slurm_cluster")))
-            if not requests_gpu(resources) or is_elsewhere:
+            if not requests_gpu(resources) or is_elsewhere(resources):
                 continue
             named = resources.get("slurm_partition")
             if not named and self._gpu:

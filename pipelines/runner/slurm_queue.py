@@ -3,7 +3,6 @@
 import logging
 import os
 import re
-import threading
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -11,8 +10,9 @@ from contextlib import contextmanager
 from snakemake.jobs import GroupJob
 
 from pipelines.plan.job import Snakemake
-from pipelines.runner.slurm import CountWorkers, ask, assume_most_workers
+from pipelines.runner.slurm import CountWorkers, ask, assume_most_workers, is_elsewhere
 from pipelines.runner.slurm_advice import advice
+from pipelines.runner.watching import repeating
 
 log = logging.getLogger(__name__)
 
@@ -29,6 +29,7 @@ ACTIVE = {"RUNNING", "CONFIGURING", "COMPLETING", "SUSPENDED"}
 # Slurm updates a job's reason only when it next tries to start that job.
 NUM_IDLE_CHECKS = 2
 SUBMITTED = re.compile(r"Job (\S+) has been submitted with SLURM jobid (\d+)")
+STOPPING = "Terminating processes on user request"
 # The plugin asks at least every three minutes, and so has seen any end of a job by then.
 LOST_SECONDS = 600
 
@@ -54,31 +55,40 @@ class Queue(logging.Handler):
         self._num_unlisted: dict[str, int] = {}
         self._num_idle = 0  # Consecutive checks at which none of the user's jobs was active.
         self._warnings: set[str] = set()
+        self._is_stopping = False
 
     def emit(self, record: logging.LogRecord) -> None:
         if match := SUBMITTED.match(str(record.msg)):
             self._slurm_ids[match[1]] = match[2]
+        if (match and self._is_stopping) or str(record.msg).startswith(STOPPING):
+            self.cancel()
+
+    def cancel(self) -> None:
+        """Cancel this run's jobs: the plugin misses those that it is checking or submitting."""
+        self._is_stopping = True
+        # On another cluster, an id means another job.
+        if ids := [key for key, job in self._jobs().items() if not is_elsewhere(job.resources)]:
+            ask("scancel", *ids)
 
     @contextmanager
     def watching(self) -> Iterator[None]:
         """Check the queue in the background, as often as the plugin does at first."""
-        has_ended = threading.Event()
-
-        def watch() -> None:
-            while not has_ended.wait(self._seconds):
-                self.check()
-
-        threading.Thread(target=watch, daemon=True).start()
         try:
-            yield
-        finally:
-            has_ended.set()
+            with repeating(self.check, self._seconds):
+                yield
+        except BaseException:
+            self.cancel()
+            raise
+
+    def _jobs(self) -> dict[str, Snakemake]:
+        """Return the unfinished jobs by their Slurm ids."""
+        scheduler, ids = self._workflow.scheduler, self._slurm_ids
+        running = [*scheduler.running] if scheduler else []
+        return {ids[str(job.jobid)]: job for job in running if str(job.jobid) in ids}
 
     def check(self) -> None:
         """Requeue interrupted jobs, and warn about those that can't start or have vanished."""
-        scheduler, ids = self._workflow.scheduler, self._slurm_ids
-        running = [*scheduler.running] if scheduler else []
-        jobs = {ids[str(job.jobid)]: job for job in running if str(job.jobid) in ids}
+        jobs = self._jobs()
         options = "--noheader", "--states=all", f"--user={os.getuid()}", "--format=%i|%T|%r"
         if not jobs or (text := ask("squeue", *options)) is None:
             return

@@ -58,7 +58,13 @@ from pipelines.runner.repeated_work import (
     describe_unfrozen_work,
     is_still_forced,
 )
-from pipelines.runner.slurm import Cluster, check_nodes, describe_site_defaults, pass_on_slurm_conf
+from pipelines.runner.slurm import (
+    Cluster,
+    check_nodes,
+    describe_site_defaults,
+    pass_on_slurm_conf,
+    shorten_pauses,
+)
 from pipelines.runner.slurm_queue import Queue
 from pipelines.runner.start import hide_interrupt
 from pipelines.runner.terminal import Terminal
@@ -107,6 +113,7 @@ class SnakemakeRun:
         self._terminal: Terminal | None = None
         self._keeper: OutputKeeper | None = None
         self._while_jobs_run = ExitStack()
+        self._cancel_jobs: Callable[[], None] = lambda: None  # Those on a cluster.
         self._has_explained_edits = False
         self._unknown_executor = ""  # The name of a cluster's plugin that may ignore `gpu`.
         self._reusing_rules: set[Snakemake] = set()
@@ -237,6 +244,8 @@ class SnakemakeRun:
             self._log.listeners.insert(0, TimeLimits(workflow))
             self.cluster.connect(settings)
             queue = Queue(workflow, settings, self.cluster.count_workers)
+            shorten_pauses(workflow, settings)  # After `queue` has read the interval.
+            self._cancel_jobs = queue.cancel
             self._log.listeners.append(queue)
             self._while_jobs_run.enter_context(queue.watching())
             if warning := describe_site_defaults(workflow):
@@ -244,7 +253,10 @@ class SnakemakeRun:
         elif schedulers.is_our_profile(settings):
             self._log.listeners.insert(0, TimeLimits(workflow, is_slurm=False))
             schedulers.connect(settings, self._plan.settings.compute)
-            self._while_jobs_run.enter_context(schedulers.cancelling(settings))
+            for rule in workflow.rules:  # --default-resources replaces the profile's.
+                rule.resources.setdefault("gpu", 0)
+            self._while_jobs_run.enter_context(schedulers.showing_warnings())
+            self._cancel_jobs = self._while_jobs_run.enter_context(schedulers.cancelling(settings))
         elif not schedulers.passes_on_gpus(settings):
             self._unknown_executor = executor
 
@@ -459,6 +471,7 @@ class SnakemakeRun:
     def _end_quietly(self, number: int, frame: FrameType | None) -> None:
         """Handle SIGINT, SIGTERM and SIGHUP: interrupt all jobs; a second signal exits at once."""
         if self._terminal is None or self._terminal.is_stopping:
+            self._cancel_jobs()
             Console(stderr=True).show_cursor()
             self._leave()
         self._terminal.is_stopping = True

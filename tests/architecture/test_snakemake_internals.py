@@ -13,6 +13,7 @@ from snakemake.benchmark import BenchmarkRecord, write_benchmark_records
 
 from pipelines.io.former_outputs import BENCHMARK
 from pipelines.runner import reuse
+from pipelines.runner.slurm_queue import STOPPING
 from pipelines.runner.terminal import REDUNDANT_MESSAGES
 from pipelines.runner.time_limits import TIMEOUT
 
@@ -35,6 +36,7 @@ INDIRECT = {
     "workflow.config_settings": "config_args configfiles",
     "workflow.output_settings": "dryrun quiet verbose",
     "workflow.workflow_settings": "persistence_backend.item_to_choice persistence_backend_db_url",
+    "workflow.remote_execution_settings": "max_status_checks_per_second",
     "job": "shellcmd",
     "resource": "raw value",
     "slurm": "init_seconds_before_status_checks no_requeue partition_config requeue",
@@ -45,7 +47,7 @@ EVENT_FIELDS = {
     "progress": "total",
     "job_info": "jobid rule_name wildcards output log threads resources",
     "job_finished": "job_id",
-    "job_error": "jobid log rule_msg shellcmd",
+    "job_error": "jobid log rule_msg shellcmd aux",
     "shellcmd": "shellcmd",
 }
 
@@ -125,6 +127,7 @@ def test_the_texts_that_we_match_are_in_the_source():
         "Assuming unrestricted shared filesystem usage.",
         *("sbatch call:", "For further error details", "Detailed failure reason"),
         *("At least one job", "LogEvent.GROUP_ERROR", "job_error_info", "aux_logs"),
+        *(STOPPING, 'kwargs["external_jobid"]'),
         *REDUNDANT_MESSAGES,
     ]
 

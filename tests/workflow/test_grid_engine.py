@@ -1,19 +1,25 @@
 """The unedited profile sge on a real Grid Engine."""
 
+import os
 import random
 import signal
 import subprocess
 import sys
 from contextlib import contextmanager, suppress
+from types import SimpleNamespace
 
+import msgspec
 import psutil
 import pytest
 import yaml
 
 from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED
+from pipelines.runner import schedulers
+from pipelines.settings.config_file import SchedulerConfig
 from tests.workflow.edited_projects import Table5
 from tests.workflow.grid_engine import obstacle, running_grid_engine
 from tests.workflow.slurm_cluster import wait_until
+from tests.workflow.stand_in_schedulers import age_waiting_jobs
 from tests.workflow.workspace import REPOSITORY, environment
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(obstacle()), reason=str(obstacle()))]
@@ -105,3 +111,41 @@ def test_table5_equals_a_local_run_after_ctrl_c_and_a_time_limit(tmp_path):
         assert run.returncode == 1
         assert "GPU" in output.read_text()
         assert not project.files(MODEL.format(1))
+
+
+def test_jobs_that_cannot_start_and_one_that_is_rescheduled(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "job.sh").write_text("echo >> starts; [ $(wc -l < starts) = 2 ] || sleep 600")
+    site = msgspec.to_builtins(SchedulerConfig(options="-r y"))
+    monkeypatch.setattr(os, "environ", os.environ | {"PIPELINE_SCHEDULER_GRACE_SECONDS": "0"})
+    schedulers.connect(SimpleNamespace(cancel_cmd="qdel"), {"num_nodes": 1, "scheduler": site})
+
+    def run(*command):
+        return subprocess.run(command, env=os.environ, capture_output=True, text=True).stdout
+
+    def script(*words):
+        return run("sh", REPOSITORY / "workflow/schedulers/sge.sh", *words).strip()
+
+    def outcome(job_id):
+        states = []
+        wait_until(lambda: states.append(script("status", job_id)) or states[-1] != "running", "it")
+        return states[-1]
+
+    with running_grid_engine(tmp_path / "cluster") as cluster:
+        os.environ.update(cluster)
+        too_large = script("submit", "large", "9", "900", "1", "1", "job.sh")
+        age_waiting_jobs(tmp_path)
+        assert script("status", too_large) == "running"
+        (warning,) = schedulers.MESSAGES.glob("*.warning")
+        assert "no suitable queues" in run(*warning.read_text().split("`")[1].split())
+        run("qdel", too_large)
+
+        rescheduled = script("submit", "nap", "1", "100", "5", "0", "job.sh")
+        wait_until((tmp_path / "starts").exists, "the start")
+        wait_until(lambda: "rescheduling" in run("qmod", "-rj", rescheduled), "the rescheduling")
+        assert outcome(rescheduled) == "success"
+
+        os.environ["PIPELINE_SCHEDULER_OPTIONS"] = "-wd /missing -o /dev/null"
+        lost = script("submit", "lost", "1", "100", "1", "0", "job.sh")
+        assert outcome(lost) == "failed"
+        assert "/missing" in (schedulers.MESSAGES / f"{lost}.reason").read_text()

@@ -1,14 +1,10 @@
-"""The scripts in workflow/schedulers/ with stand-ins, and what a run says about other executors."""
+"""What a run does about time limits, cancelling and other executors."""
 
 import logging
-import os
-import subprocess
 import sys
 from types import SimpleNamespace
 
-import msgspec
 import pytest
-import yaml
 from snakemake.resources import Resources
 from snakemake.settings.types import DeploymentMethod
 
@@ -16,89 +12,9 @@ from pipelines.io.errors import ConfigError
 from pipelines.io.progress import CHECKPOINT_SAVED
 from pipelines.runner import deployment, schedulers, slurm
 from pipelines.runner.time_limits import TimeLimits
-from pipelines.settings.config_file import SchedulerConfig
 from tests.workflow.workspace import REPOSITORY
 
 pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="needs sh")
-
-# The submit command with its answer, and the status command with those for a running job, a
-# forgotten one, and a scheduler that can't be reached.
-SCHEDULERS = {
-    "sge": (
-        ("qsub", "echo 7"),
-        ("qstat", "echo job_number: 7", "echo Following jobs do not exist: 7; exit 1"),
-        ["-pe smp 4", "h_rt=5400,mem_free=2000M,gpu=1", "-q fast", "-P lab"],
-    ),
-    "pbs": (
-        ("qsub", "echo 7"),
-        ("qstat", "echo '  job_state = R'", "echo qstat: Unknown Job Id 7 >&2; exit 153"),
-        ["select=1:ncpus=4:mem=8000mb:ngpus=1", "walltime=5400", "-q fast", "-A lab"],
-    ),
-    "lsf": (
-        ("bsub", "echo 'Job <7> is submitted to queue <fast>.'"),
-        ("bjobs", "echo RUN", "echo 'Job <7> is not found' >&2"),
-        ["-W 90 -n 4", "rusage[mem=8000MB]", "-gpu num=1", "-q fast", "-P lab"],
-    ),
-    "htcondor": (
-        ("condor_submit", "echo 7.0 - 7.0"),
-        ("condor_q", "echo 2 undefined", "exit 0"),
-        ["request_cpus=4 request_memory=8000 request_gpus=1", "duration=5400", "group=lab"],
-    ),
-}
-
-
-@pytest.mark.parametrize("name", SCHEDULERS)
-def test_a_job_gets_its_resources_and_its_end_is_noticed(name, tmp_path, monkeypatch):
-    (submit, accepted), (query, running, forgotten), requests = SCHEDULERS[name]
-    profile = yaml.safe_load((REPOSITORY / f"workflow/profiles/{name}/config.yaml").read_text())
-    (folder := tmp_path / "a lab's $folder").mkdir()
-    monkeypatch.chdir(folder)
-    monkeypatch.setattr(os, "environ", {"PATH": f"{tmp_path}:{os.environ['PATH']}"})
-    os.environ["PIPELINE_SCHEDULER_GRACE_SECONDS"] = "0"
-
-    def install(program, text):
-        (tmp_path / program).write_text(f"#!/bin/sh\n{text}\n")
-        (tmp_path / program).chmod(0o755)
-
-    def run(command):
-        return subprocess.run(command, shell=True, env=os.environ, capture_output=True, text=True)
-
-    def submit_job(text, gpu=1):
-        (folder / "job.sh").write_text(text)
-        resources = SimpleNamespace(mem_mb=8000, runtime=90, gpu=gpu)
-        return run(f"{settings.submit_cmd.format(name='a', threads=4, resources=resources)} job.sh")
-
-    def status_after_running():
-        (script,) = folder.glob("logs/cluster/a.??????")
-        subprocess.run([script], cwd=tmp_path, check=False)
-        return status(running)
-
-    def status(answer):
-        install(query, answer)
-        return run(f"{profile['cluster-generic-status-cmd']} 7").stdout.strip()
-
-    settings = SimpleNamespace(submit_cmd=profile["cluster-generic-submit-cmd"], cancel_cmd="sh")
-    site = SchedulerConfig(queue="slow", gpu_queue="fast", project="lab", gpu_options="-x 'b c'")
-    assert schedulers.is_our_profile(settings)
-    schedulers.connect(settings, {"num_nodes": 1, "scheduler": msgspec.to_builtins(site)})
-    install(submit, f'echo "$*" > submitted; {accepted}')
-
-    assert submit_job('[ "$PIPELINE_JOB_CORES" = 4 ]').stdout == "7\n"
-    assert all(text in (folder / "submitted").read_text() for text in [*requests, "-x b c"])
-    assert status(running) == status("echo no connection >&2; exit 1") == "running"
-    assert status_after_running() == "success"
-
-    submit_job("exit 3", gpu=0)
-    assert not any(text in (folder / "submitted").read_text() for text in ("fast", "-x", "=1:j"))
-    assert status_after_running() == "failed"
-
-    submit_job("")
-    assert status(forgotten) == "failed"
-    assert not [*folder.glob("logs/cluster/*")]
-
-    install(submit, "echo no such queue >&2; exit 1")
-    refused = submit_job("")
-    assert (refused.returncode, refused.stdout.strip()) == (1, "no such queue")
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,7 @@
 # PBS Professional and OpenPBS. common.sh explains this file.
 
+explain_command='qstat -s'
+
 submit() {
     chunk=select=1:ncpus=$cores:mem=${memory_mb}mb
     [ "$gpus" = 0 ] || chunk=$chunk:ngpus=$gpus
@@ -8,10 +10,15 @@ submit() {
 }
 
 has_ended() {
-    case $(qstat -f "$id" 2>&1) in
+    answer=$(qstat -f "$id" 2>&1)
+    # A long value continues on lines that start with a tab.
+    reason=$(printf '%s\n' "$answer" |
+        awk '!sub(/^\t/, "") { is_comment = sub(/^ *comment = /, "") } is_comment { printf "%s", $0 }')
+    case $answer in
         *'Unknown Job Id'* | *'Job has finished'* | *'job_state = F'*) ;;
         # PBS holds a job that it could not start after many attempts.
-        *'too many failed attempts'*) qstat -f "$id" >> "$script.log"; qdel "$id" > /dev/null ;;
+        *'too many failed attempts'*) qdel "$id" > /dev/null ;;
+        *'job_state = '[QHW]*) is_waiting=1; return 1 ;;
         *) return 1 ;;
     esac
 }

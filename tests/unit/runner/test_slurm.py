@@ -249,6 +249,43 @@ def test_a_job_that_will_never_end_is_reported_once(
     assert len(caplog.records) == num_warnings
 
 
+@pytest.mark.parametrize(("resources", "cancelled"), [({}, ["77", "78"]), ({"clusters": "b"}, [])])
+def test_a_stopping_run_cancels_also_a_job_that_is_submitted_later(
+    monkeypatch, resources, cancelled
+):
+    jobs, ids = [Mock(jobid=number, resources=resources) for number in (7, 8)], set()
+    queue = slurm_queue.Queue(SimpleNamespace(scheduler=SimpleNamespace(running=jobs)), Mock())
+    monkeypatch.setattr(slurm_queue, "ask", lambda program, *words: ids.update(words))
+    submitted = "Job {0} has been submitted with SLURM jobid 7{0}"
+
+    for message in (submitted.format(7), slurm_queue.STOPPING, submitted.format(8)):
+        assert not ids or message.endswith("78")
+        queue.emit(logging.makeLogRecord({"msg": message}))
+
+    assert sorted(ids) == cancelled
+
+
+@pytest.mark.parametrize(
+    ("seconds", "config", "pause", "rate"),
+    [
+        (40, "MinJobAge               = 300 sec", 10, 1 / 40),
+        (90, "MinJobAge               = 300 sec", 10, 1 / 90),
+        (3, "MinJobAge               = 300 sec", 3, 10),
+        (40, "MinJobAge               = 60 sec", 40, 10),
+        (40, None, 40, 10),
+    ],
+)
+def test_shorter_pauses_keep_the_time_between_queries(monkeypatch, seconds, config, pause, rate):
+    monkeypatch.setattr(slurm, "ask", lambda *_: config)
+    settings = SimpleNamespace(init_seconds_before_status_checks=seconds)
+    remote = SimpleNamespace(max_status_checks_per_second=10)
+
+    slurm.shorten_pauses(SimpleNamespace(remote_execution_settings=remote), settings)
+
+    assert settings.init_seconds_before_status_checks == pause
+    assert remote.max_status_checks_per_second == rate
+
+
 def test_the_advice_on_a_group_names_its_rules(watch, caplog):
     members = [
         SimpleNamespace(name=name, threads=9, resources={}) for name in ("pretrain", "retrieve")

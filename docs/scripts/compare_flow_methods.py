@@ -21,6 +21,7 @@ DEEP = FlowConfig(tvl1=Tvl1Parameters(num_scales="auto"))
 METHODS = {
     "tvl1": ("tvl1", FlowConfig()),
     "tvl1 deep": ("tvl1", DEEP),
+    "tvl1-dis": ("tvl1-dis", FlowConfig()),
     "dis": ("dis", FlowConfig()),
     "raft small": ("raft", FlowConfig()),
 }

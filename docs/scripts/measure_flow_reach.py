@@ -22,8 +22,12 @@ WORKFLOW = Path(__file__).parents[2] / "workflow"
 SCORES = Path(__file__).parents[1] / "scores/flow_reach.csv"
 SHIFTS_PX = (1, 2, 3, 4, 6, 8, 12, 16, 20, 24, 32, 40, 48, 64, 80)
 EXTRACTIONS = {
-    "extraction": {"base": "paper", "frames": {"size": 256}, "motion": {"edges": {"flow": "tvl1"}}},
-    "extraction_auto": {"base": "extraction", "motion": {"flow": {"tvl1": {"num_scales": "auto"}}}},
+    f"extraction_{method.replace('-', '_')}": {
+        "base": "paper",
+        "frames": {"size": 256},
+        "motion": {"flow": {"source": method}, "edges": {"flow": method}},
+    }
+    for method in ("tvl1-dis", "tvl1")
 }
 
 

@@ -57,7 +57,7 @@ class FlowLayout(ShardLayout):
     bound_px: float  # Flow components are clipped to this magnitude, in px.
     units_per_px: int  # Divide `fields` by this to get px.
     axes: str  # Description of the axes of `fields`.
-    source: str  # Optical flow method: tvl1, tvl1-opencv, dis or raft.
+    source: str  # Optical flow method: tvl1, tvl1-dis, tvl1-opencv, dis or raft.
     weights: str  # Name, sha256 and licence of the weights, as JSON; empty if there are none.
 
 

@@ -9,16 +9,21 @@ import os
 import re
 from collections import defaultdict
 from collections.abc import Iterable
+from functools import cache
 from pathlib import Path
+from typing import NamedTuple
 
 from pipelines.io.atomic import decoded
 from pipelines.io.errors import DatasetError, UnreadableVideoError, raise_machine_error
+from pipelines.io.written_files import RECORDS
 
 # Minimum number of numbered JPEG files for a folder to count as a video rather than as photos.
 MIN_FRAMES = 8
 # An fps.txt file sets the frame rate of the JPEG frame folders up to three levels below it.
 RATE_FILE, RATE_LEVELS = "fps.txt", 3
 DEFAULT_FPS = 25.0
+IMAGE_RECORDS = Path(RECORDS, "images")  # in a folder that `motion extract` has written
+OWNER = "videos.txt"  # There: the name of the dataset, and its folder relative to the images.
 
 _FRAME = re.compile(r"(?P<prefix>(?:[^.].*?)??)(?P<number>\d{1,18})\.jpe?g", re.IGNORECASE)
 _PNG_FRAME = re.compile(_FRAME.pattern.replace("jpe?g", "png"), re.IGNORECASE)
@@ -45,6 +50,33 @@ def frames_in(folder: Path, with_png: bool = False) -> list[Path]:
     names = os.listdir(folder)  # noqa: PTH208 - faster
     frames = frame_names(names) or (frame_names(names, _PNG_FRAME) if with_png else [])
     return [folder / name for name in frames]
+
+
+class Owner(NamedTuple):
+    dataset: str
+    root: Path  # resolved
+
+
+def extracted_from(folder: Path) -> Owner | None:
+    """Return the videos whose images `motion extract` has written to this folder, if any."""
+    if not (path := folder / IMAGE_RECORDS / OWNER).is_file():
+        return None
+    dataset, _, root = os.fsdecode(path.read_bytes()).partition("\n")
+    return Owner(dataset, (folder.resolve() / root).resolve())
+
+
+def without_extracted(root: Path, folders: list[str]) -> list[str]:
+    """Drop the folders below `root` that `motion extract` has made from others below `root`."""
+    resolved, owner_of = root.resolve(), cache(lambda above: extracted_from(root / above))
+
+    def is_extracted(folder: Path) -> bool:
+        for out in folder.parents[:-1]:
+            if (owner := owner_of(out)) and owner.root.is_relative_to(resolved):
+                is_among_originals = (resolved / out).is_relative_to(owner.root)
+                return is_among_originals or (owner.root / folder.relative_to(out)).is_dir()
+        return False
+
+    return [folder for folder in folders if not is_extracted(Path(folder))]
 
 
 def rate_file(folder: Path) -> Path | None:

@@ -14,7 +14,7 @@ from pipelines.io.csv_rows import composed
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import IS_WINDOWS, absolute, relative, slashed
 from pipelines.video import simba_project
-from pipelines.video.frame_folders import RATE_FILE, frame_names
+from pipelines.video.frame_folders import RATE_FILE, frame_names, without_extracted
 
 # Paths are strings: creating Path objects for 240,000 files takes longer than listing them.
 # ruff: noqa: PTH100, PTH110, PTH111, PTH112, PTH113, PTH116, PTH117, PTH118, PTH120, PTH122, PTH208
@@ -107,6 +107,7 @@ def find_video_files(
     usable. An unreadable folder is an error, because its videos cannot be recorded as skipped.
 
     Folders of numbered JPEG frames count as videos if there are no video files, or `with_frames`.
+    Only then do they include the copies that `motion extract` has made, which a table may name.
     """
     above, has_files = f"{slashed(root)}/", False
     frame_folders = []
@@ -120,9 +121,10 @@ def find_video_files(
         wants_frames = medium is VIDEOS and (with_frames or not has_files)
         if wants_frames and frame_names(file.name for file, is_video in files if not is_video):
             frame_folders.append(os.path.dirname(files[0][0].path))
-    for path in frame_folders if with_frames or not has_files else ():
-        if path != slashed(root):
-            yield VideoFile(path.removeprefix(above), is_frames=True)
+    if with_frames or not has_files:
+        paths = [path.removeprefix(above) for path in frame_folders if path != slashed(root)]
+        for path in paths if with_frames else without_extracted(root, paths):
+            yield VideoFile(path, is_frames=True)
 
 
 def entries_below(root: Path) -> Iterator[os.DirEntry[str]]:

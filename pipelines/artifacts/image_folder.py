@@ -12,7 +12,7 @@ import zlib
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 from urllib.parse import unquote
 
 import msgspec
@@ -22,15 +22,16 @@ from pipelines.io.atomic import rename, write_bytes
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.file_identity import digest_if_present, digest_of
 from pipelines.io.progress import counted
-from pipelines.io.written_files import RECORDS, origin_of, write_files
+from pipelines.io.written_files import origin_of, write_files
+from pipelines.video.frame_folders import IMAGE_RECORDS, OWNER, extracted_from
 
 log = logging.getLogger(__name__)
 
 # By prefix.
 LISTS = {"img": "rgb_list.txt", "flow_x": "flow_list.txt", "edges": "edges_list.txt"}
 LISTS["flow"] = "float_flow_list.txt"
-OWNER = "videos.txt"  # The name of the dataset, and its folder relative to the images.
 PARTIAL = ".partial-image"
+Record = TypeVar("Record")
 
 
 class _Record(NamedTuple):
@@ -44,12 +45,12 @@ class ImageFolder:
     def __init__(self, path: Path, dataset: str, root: Path, kind: str) -> None:
         self._path, self._dataset, self._root, self._prefixes = path, dataset, root, PREFIXES[kind]
         self._has_removed_images = False
-        self._records = path / RECORDS / "images"
+        self._records = path / IMAGE_RECORDS
         self.lists = {prefix: path / LISTS[prefix] for prefix in self._prefixes if prefix in LISTS}
 
     def claim(self, videos: Iterable[str]) -> None:
         """Raise a PipelineError unless these videos' images can be written without any loss."""
-        self._check_owner()
+        self.check_owner()
         for path in self.lists.values():
             if path.exists() and origin_of(path) is None:
                 raise _not_ours(path)
@@ -68,11 +69,10 @@ class ImageFolder:
             root = Path(os.path.relpath(root, self._path.resolve()))
         write_bytes(self._records / OWNER, os.fsencode(f"{self._dataset}\n{root.as_posix()}"))
 
-    def _check_owner(self) -> None:
-        if not (self._records / OWNER).is_file():
+    def check_owner(self) -> None:
+        if not (owner := extracted_from(self._path)):
             return
-        dataset, _, root = os.fsdecode((self._records / OWNER).read_bytes()).partition("\n")
-        videos = (self._path.resolve() / root).resolve()
+        dataset, videos = owner
         if not (videos.is_dir() and videos.samefile(self._root)):
             raise ConfigError(
                 f"{self._path} has the images of the videos in {videos}; choose another folder "
@@ -80,8 +80,16 @@ class ImageFolder:
                 f"{dataset}.yaml, and delete {self._records / OWNER}"
             )
 
-    def update(self, store: ImageStore, keeps_other_videos: bool = False) -> None:
-        """Write the missing images and the lists, and remove the outdated images."""
+    def has_other_videos(self, prefix: str, videos: Iterable[str]) -> bool:
+        return bool(self._other_records(prefix, [*map(unquote, videos)]))
+
+    def update(
+        self, store: ImageStore, keeps_other_videos: bool = False, outdated: Collection[str] = ()
+    ) -> None:
+        """Write the missing images and the lists, and remove the outdated images.
+
+        `outdated` has the prefixes of the files that were written with other settings.
+        """
         self.claim(key.partition("/")[2] for key in store.index)
         # An id escapes commas and percent signs, which a folder keeps.
         video_ids = {unquote(key.partition("/")[2]): key for key in sorted(store.index)}
@@ -90,7 +98,7 @@ class ImageFolder:
         counts = {prefix: dict[str, int]() for prefix in self._prefixes}
         for prefix in self._prefixes:
             for path in self._other_records(prefix, video_ids):
-                record = _read_record(path)
+                record = read_record(path, _Record)
                 if keeps_other_videos:
                     counts[prefix][record.video] = len(record.series.checksums)
                 else:
@@ -99,8 +107,9 @@ class ImageFolder:
             for prefix in self._prefixes:
                 counts[prefix][video] = self._write_series(store, video_id, video, prefix)
         write_files({path: _format_list(counts[prefix]) for prefix, path in self.lists.items()})
-        for path in sorted({self._path / name for name in LISTS.values()} - {*self.lists.values()}):
-            if self._has_removed_images and path.exists():
+        for prefix in sorted(LISTS.keys() - self.lists.keys()):
+            path = self._path / LISTS[prefix]
+            if (self._has_removed_images or prefix in outdated) and path.exists():
                 log.warning(f"Extract the images in {path} again too, unless you just have")
         if unlisted := [*filter(_has_space, video_ids)]:
             log.warning(
@@ -112,7 +121,7 @@ class ImageFolder:
         """Return the number of images."""
         folder, record_path = self._path / video, self._record_path(video, prefix)
         record = _Record(video, store.series(video_id, prefix))
-        former = _read_record(record_path) if record_path.exists() else None
+        former = read_record(record_path, _Record) if record_path.exists() else None
         if record != former:
             if former:
                 self._remove_images(former)
@@ -177,9 +186,9 @@ class ImageFolder:
         return self._records / prefix / f"{digest_of(video.encode())[:16]}.json"
 
 
-def _read_record(path: Path) -> _Record:
+def read_record(path: Path, kind: type[Record]) -> Record:
     try:
-        return msgspec.json.decode(path.read_bytes(), type=_Record)
+        return msgspec.json.decode(path.read_bytes(), type=kind)
     except msgspec.DecodeError as error:
         raise ConfigError(f"{path} is damaged ({error}); choose another folder (-o)") from error
 

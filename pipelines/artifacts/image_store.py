@@ -1,6 +1,7 @@
 """Shards of image or flow files, which `motion extract` unpacks without compressing them again."""
 
 import io
+import math
 import zlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -64,6 +65,16 @@ class ImageSeries(NamedTuple):
             yield f"{self.prefix}_{number:05d}.{self.format}", checksum
 
 
+def _float_header(float_format: str, height: int, width: int) -> bytes:
+    """Return the beginning of a file of float flow. Both formats end with the same values."""
+    if float_format == "flo":
+        return FLO_TAG + np.array([width, height], "<i4").tobytes()
+    file = io.BytesIO()
+    layout = {"descr": "<f4", "fortran_order": False, "shape": (int(height), int(width), 2)}
+    np.lib.format.write_array_header_1_0(file, layout)
+    return file.getvalue()
+
+
 class ImageShardWriter(ShardWriter):
     def __init__(
         self,
@@ -105,13 +116,8 @@ class ImageShardWriter(ShardWriter):
     def _compress(self, image: Row) -> Packet:
         config = self._config
         if image.dtype == np.float32:
-            file = io.BytesIO()
-            if config.float_format == "npy":
-                np.save(file, np.ascontiguousarray(image))
-            else:
-                size = np.array(image.shape[1::-1], "<i4")
-                file.write(FLO_TAG + size.tobytes() + image.astype("<f4").tobytes())
-            return np.frombuffer(file.getvalue(), np.uint8)
+            header = _float_header(str(config.float_format), *image.shape[:2])
+            return np.frombuffer(header + image.astype("<f4").tobytes(), np.uint8)
         options = [cv2.IMWRITE_JPEG_QUALITY, config.jpeg_quality] if config.format == "jpg" else []
         if image.ndim == 3:
             image = cv2.cvtColor(image, cv2.COLOR_RGB2BGR)
@@ -125,33 +131,50 @@ class ImageShardWriter(ShardWriter):
 
 
 class ImageStore(ShardReader):
-    """Random access to the files and pixels of image shards; see `ShardReader`."""
+    """Random access to the files and pixels of image shards; see `ShardReader`.
+
+    `float_format` converts the files of float flow, which by default are read as they are stored.
+    """
 
     artifact, version, rule = "images", VERSION, "extract_images"
     offsets = "offsets"
     cached_chunks: ClassVar = {"files": 16, "files_offsets": 4, "checksums": 1}
     bytes_per_pixel = 3
 
-    def __init__(self, paths: Sequence[Path]) -> None:
+    def __init__(self, paths: Sequence[Path], float_format: str | None = None) -> None:
         super().__init__(paths)
         with self.damage(0):
             attributes = self.dataset(0, "file").attrs
             self.kind = str(read_text(attributes["kind"]))
             formats = str(read_text(attributes["format"]))
-            self.format, _, self.float_format = formats.partition(" ")
+            self.format, _, self._stored_format = formats.partition(" ")
             self.first_frame = int(attributes["first_frame"])
+        self.float_format = self._stored_format and (float_format or self._stored_format)
         self.prefixes = PREFIXES[self.kind]
 
     def series(self, video_id: str, prefix: str) -> ImageSeries:
         shard, first, count = self.locate(video_id)
         checksums = self.stored(shard, "checksums", first, first + count)
         of_prefix = checksums[self.prefixes.index(prefix) :: len(self.prefixes)]
+        if prefix == "flow":
+            # CRC-32 is affine: another header changes it by the same bits, whatever the values.
+            zeros = bytes(8 * math.prod(self.sizes[video_id]))
+            stored, wanted = (zlib.crc32(header + zeros) for header in self._headers(video_id))
+            of_prefix = of_prefix ^ stored ^ wanted
         extension = self.float_format if prefix == "flow" else self.format
         return ImageSeries(prefix, self.first_frame + 1, extension, of_prefix.tolist())
 
     def read_file(self, video_id: str, prefix: str, index: int) -> bytes:
         """Return the content of a series' file; `index` counts from 0."""
-        return self.packets(video_id, "files", [self._row(prefix, index)])[0].tobytes()
+        content = self.packets(video_id, "files", [self._row(prefix, index)])[0].tobytes()
+        if prefix != "flow":
+            return content
+        stored, wanted = self._headers(video_id)
+        return wanted + content[len(stored) :]
+
+    def _headers(self, video_id: str) -> list[bytes]:
+        formats = self._stored_format, self.float_format
+        return [_float_header(name, *self.sizes[video_id]) for name in formats]
 
     def read(self, video_id: str, prefix: str, indices: IntArray) -> Row:
         """Return the pixels of a series' files: RGB (T, H, W, 3), or grey levels (T, H, W)."""
@@ -167,7 +190,6 @@ class ImageStore(ShardReader):
         height, width = self.sizes[video_id]
         flow = np.empty((len(indices), 2, height, width), np.float32)
         for field, index in zip(flow, indices.tolist(), strict=True):
-            # Both formats end with the values, in the same order.
             values = self.read_file(video_id, "flow", index)[-field.nbytes :]
             field[:] = np.frombuffer(values, "<f4").reshape(height, width, 2).transpose(2, 0, 1)
         return flow

@@ -6,12 +6,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.data.listing import nameable, nameable_files, one_per_id
-from pipelines.io.errors import ConfigError
+from pipelines.io.errors import ConfigError, listed
 from pipelines.io.system import relative
-from pipelines.io.written_files import RECORDS
-from pipelines.video.frame_folders import MIN_FRAMES, frames_in
+from pipelines.video.frame_folders import IMAGE_RECORDS, MIN_FRAMES, frames_in
+from pipelines.video.media import has_video_stream
 from pipelines.video.video_files import (
+    IMAGES,
     OUTPUT_FOLDERS,
+    VIDEOS,
     describe_ignored_files,
     files_below,
     find_video_files,
@@ -25,8 +27,11 @@ class Videos(NamedTuple):
     is_selection: bool = False  # Whether the user has named single videos.
 
 
-def find_videos(paths: Sequence[Path]) -> Videos:
-    """Return the videos of one folder, or those that the paths name, or raise a ConfigError."""
+def find_videos(paths: Sequence[Path], known_root: Path | None = None) -> Videos:
+    """Return the videos of one folder, or those that the paths name, or raise a ConfigError.
+
+    Single videos in subfolders of `known_root` get the ids that they have in that folder.
+    """
     for path in paths:
         if not path.exists():
             raise ConfigError(f"{path}: expected a video or a folder of videos, found no such path")
@@ -39,15 +44,31 @@ def find_videos(paths: Sequence[Path]) -> Videos:
     for path in paths:
         if path.is_dir() and not frames_in(path, with_png=True):
             _refuse_folder(path, is_alone=len(paths) == 1)
+    _check_any_video(paths)
     # Links stay unresolved: their names are the user's names of the videos.
     absolute = [Path(os.path.abspath(path)) for path in paths]  # noqa: PTH100
     root = Path(os.path.commonpath([path.parent for path in absolute]))
+    root = next((above for above in root.parents if above.resolve() == known_root), root)
     by_id, namesakes = one_per_id({path.relative_to(root).as_posix() for path in absolute})
     if namesakes:
         raise ConfigError(namesakes[0].detail)
     if root.is_relative_to(Path.cwd()):
         root = Path(relative(root))
     return Videos(root, by_id, is_listed=True, is_selection=True)
+
+
+def _check_any_video(paths: Sequence[Path]) -> None:
+    """Refuse images or a list. Among videos, as in `videos/*`, they are only left out."""
+    for path in paths:
+        if path.is_dir() or path.suffix.lower() in VIDEOS.extensions or has_video_stream(path):
+            return
+    advice = "For a list of videos, give their paths as arguments"
+    if paths[0].suffix.lower() in IMAGES.extensions:
+        advice = (
+            f"Give a folder of at least {MIN_FRAMES} numbered JPEG or PNG frames, or join fewer "
+            "images: ffmpeg -i frame%d.png -c:v ffv1 frames.mkv"
+        )
+    raise ConfigError(f"{listed([*map(str, paths)])}: expected video files, found none. {advice}")
 
 
 def holds_working_folder(folder: Path) -> bool:
@@ -73,7 +94,7 @@ def _list_without_outputs(root: Path) -> list[str]:
         folder.as_posix()
         for folder in sorted({file.parent.relative_to(root) for file in files_below(root)})
         if not is_output(folder / "*")
-        if not any((root / above / RECORDS / "images").is_dir() for above in folder.parents)
+        if not any((root / above / IMAGE_RECORDS).is_dir() for above in folder.parents)
     ]
     jpeg = [folder for folder in folders if frames_in(root / folder)]
     return jpeg or [folder for folder in folders if frames_in(root / folder, with_png=True)]

@@ -54,7 +54,10 @@ def extract_images(plan: Plan, preset: str, images: str) -> Stage:
         settings["flow"] = {"source": method}
     elif method:
         settings["flow"] = {"source": method} | plan.sections(preset, "motion.flow.tvl1")
-    return Stage(settings | {"kind": images}, content=flow.weights_digest(plan, preset, method))
+    stage = Stage(settings | {"kind": images}, content=flow.weights_digest(plan, preset, method))
+    if "float_format" in settings["images"]:
+        stage.unread = {"images.float_format": "flo"}  # Unpacking converts it.
+    return stage
 
 
 def gpus_for_images(plan: Plan, stage: str) -> int:

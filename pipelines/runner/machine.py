@@ -139,7 +139,7 @@ def take_turn(path: Path) -> Iterator[None]:
                 lock(handle)
             except BlockingIOError:
                 handle.seek(0)
-                log.warning(f"Waiting for another command: {handle.read()}")
+                log.warning(f"This command waits for another one: {handle.read()}")
                 lock(handle, wait=True)
         os.set_inheritable(handle.fileno(), True)
         _name_holder(handle)

@@ -89,6 +89,7 @@ def flow_images():
 
     def ours():
         command = [sys.executable, "-m", "pipelines.cli.main", "extract", "flow", folder]
+        command += ["--method", "tvl1"]  # as the peer
         project, start = tempfile.mkdtemp(dir="."), cpu_seconds()
         subprocess.run([*command, "-o", "out"], cwd=project, check=True, capture_output=True)
         return cpu_seconds() - start

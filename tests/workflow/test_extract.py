@@ -3,10 +3,10 @@
 import re
 import shlex
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import cv2
-import msgspec
 import numpy as np
 import pandas as pd
 import pytest
@@ -14,14 +14,23 @@ import yaml
 
 from pipelines import load_artifact
 from pipelines.artifacts.fisher_table import is_fisher_table
+from pipelines.artifacts.image_folder import ImageFolder
 from pipelines.cli.extract_inputs import find_videos
-from pipelines.cli.extract_settings import dataset_name, save_settings, warn_of_shallow_pyramid
+from pipelines.cli.extract_settings import (
+    ExtractFile,
+    choose_descriptors,
+    dataset_name,
+    save_settings,
+    saved_value,
+)
 from pipelines.cli.main import build_parser, main
 from pipelines.data import catalog
 from pipelines.flow.methods import build_flow
 from pipelines.io.errors import ConfigError
 from pipelines.settings.motion import FlowConfig, RaftParameters
 from pipelines.video.decoding import VideoReader
+from pipelines.video.video_files import find_video_files
+from tests.unit.flow.test_reach import pan
 from tests.workflow.workspace import REPOSITORY, Workspace
 
 PAGE = (REPOSITORY / "docs/extract.md").read_text("utf-8")
@@ -51,7 +60,6 @@ def test_images_follow_their_videos(tmp_path, make_video):
     output = run_shown(tmp_path, "extract (?:flow|frames|edges) videos/ -o")
 
     assert all(name in output for name in ("a/b.mp4", "b_proxy.mp4", "broken.mp4", "above 256"))
-    assert output.index("tvl1.num_scales") < output.index("flow_images.parquet")
     assert sorted((tmp_path / "videos").rglob("*")) == videos
     counts = [len([*tmp_path.glob(f"{name}/a/b/*.jpg")]) for name in ("out", "frames", "edges")]
     assert counts == [7 + 2 * 6, 7, 2]
@@ -81,6 +89,7 @@ def test_a_test_set_gets_the_encoder_of_its_training_set(tmp_path, monkeypatch, 
     train, test = (pd.read_csv(name, index_col="video") for name in ("train.csv", "test.csv"))
     assert train.shape == (3, 2000)
     assert len([*Path("logs").glob("*/encode_fisher/*.log")]) <= 4  # No shard was empty.
+    assert any(Path("results/trajectories/tracks").glob("*/videos_extract/*.h5"))
     pd.testing.assert_frame_equal(test, train[:1])
     assert is_fisher_table(Path("train.csv"))  # So the next run may replace it.
 
@@ -159,12 +168,16 @@ def test_a_request_is_refused_before_any_job(workspace, make_video, path, messag
         *("flow videos videos/a.avi", "flow videos -o videos/out", "frames videos --method raft"),
         *("flow videos --fit-on videos", "fisher videos --size 64", "fisher videos -o out"),
         *("fisher videos -o labels.csv", "edges videos --format flo", "flow videos --preview"),
+        *("flow labels.csv -o out", "flow 1.png 2.png", "fisher list.txt"),
     ],
 )
 def test_bad_options_write_nothing(tmp_path, monkeypatch, make_video, line):
     monkeypatch.chdir(tmp_path)
     make_video(tmp_path / "videos/a.avi")
     Path("labels.csv").write_text("video,fisher_0,label\n")
+    Path("list.txt").write_text("videos/a.avi\n" * 100)
+    for name in ("1.png", "2.png"):
+        cv2.imwrite(name, np.zeros((32, 32), np.uint8))
     before = sorted(tmp_path.rglob("*"))
 
     with pytest.raises(ConfigError):
@@ -187,25 +200,55 @@ def test_namesakes_keep_their_own_settings(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-def test_the_advice_of_the_warning_on_five_levels_follows_fast_motion(
-    tmp_path, monkeypatch, caplog
-):
+def test_trajectories_are_stored_if_they_fit_and_none_was_used(tmp_path, monkeypatch, make_video):
     monkeypatch.chdir(tmp_path)
-    path = save_settings("videos_extract", tmp_path, 1, {})
-    warn_of_shallow_pyramid(path, "edges")
-    key, value = re.search(r"presets\.videos_extract\.(\S+) to (\w+)", caplog.text).groups()
-    caplog.clear()
-    save_settings("videos_extract", tmp_path, 1, {key: value})
-    preset = yaml.safe_load(path.read_text())["presets"][path.stem]
-    config = msgspec.convert(preset["motion"]["flow"], FlowConfig)
-    noise = np.random.default_rng(0).integers(0, 256, (12, 17, 3), np.uint8)
-    scene = cv2.resize(noise, (370, 256), interpolation=cv2.INTER_CUBIC)
+    videos = [make_video(Path("a.avi"), num_frames=20, size=(50, 100))] * 100  # 10 MP
+    file = ExtractFile.read(save_settings("videos_extract", tmp_path, 1, {}).stem)
+    usage = shutil.disk_usage(".")
 
-    (flow,) = build_flow("tvl1", config, RaftParameters())[0]([scene[:, 30:], scene[:, :-30]])
+    def choice(free_mb):
+        monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(free=free_mb * 1e6))
+        return [*choose_descriptors(file, videos).values()]
 
-    assert np.mean(abs(flow[0, :, :-40] - 30) > 1) < 0.05
-    warn_of_shallow_pyramid(path, "edges")
-    assert not caplog.text
+    assert (choice(30), choice(10)) == (["stored"], ["computed"])
+    sample = Path("results/encoding/samples/hash/videos_extract.all/videos_extract/shard.h5")
+    sample.parent.mkdir(parents=True)
+    sample.touch()
+    assert not choice(30)
+
+
+def extract_flow(folder, *options):
+    command = ["pipelines.cli.main", "extract", "flow", *options, "-o", "out"]
+    answer = Workspace(folder, REPOSITORY, {}).execute(command)
+    assert answer.returncode == 0, answer.stdout
+    return answer.stdout
+
+
+@pytest.mark.slow
+def test_only_videos_whose_flow_is_lost_are_named(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name, step_px in (("slow", 1), ("fast", 16)):
+        Path("videos", name).mkdir(parents=True)
+        for number, frame in enumerate(pan([step_px] + [1] * 6)):
+            cv2.imwrite(f"videos/{name}/{number}.jpg", frame)
+
+    output = extract_flow(tmp_path, "videos", "--method", "tvl1")
+    assert "fast (1 of 7" in output
+    assert "slow" not in output
+    Path("videos_extract.yaml").unlink()  # Its finished results are found again.
+    save_settings("videos_extract", Path("videos"), 2, {})
+    assert saved_value("videos_extract", "motion.flow.source") == "tvl1"
+    assert "fast (" not in extract_flow(tmp_path, "videos", "--method", "tvl1-dis")
+
+
+@pytest.mark.slow
+def test_parallel_commands_write_their_own_videos(tmp_path, make_video):
+    paths = [make_video(tmp_path / f"videos/{n}.avi", num_frames=n) for n in (3, 4, 5)]
+
+    with ThreadPoolExecutor() as pool:
+        [*pool.map(lambda path: extract_flow(tmp_path, str(path), "--method", "dis"), paths)]
+
+    assert (tmp_path / "out/flow_list.txt").read_text() == "3 2\n4 3\n5 4\n"
 
 
 def write_frames(folder, extension):
@@ -239,16 +282,24 @@ def test_inputs_are_files_frames_or_the_working_folder(tmp_path, monkeypatch, ma
     assert [video.path for video in catalog.list_videos("a", stanza).videos] == ["masks"]
 
 
+def test_extracted_images_are_videos_only_without_their_originals(tmp_path):
+    for name in ("data/raw/a", "data/raw/small/a", "data/beside/a", "data/others/b"):
+        write_frames(tmp_path / name, "jpg")
+    for out, root in (("raw/small", "data/raw"), ("beside", "data/raw"), ("others", ".")):
+        ImageFolder(tmp_path / "data" / out, "mine", tmp_path / root, "frame_images").claim([])
+
+    def listed(root):
+        return [video.path for video in find_video_files(tmp_path / root)]
+
+    assert listed("data") == ["others/b", "raw/a"]
+    assert listed("data/raw") == listed("data/raw/small") == listed("data/beside") == ["a"]
+
+
 @pytest.mark.slow
 def test_float_flow_and_previews_of_single_videos(tmp_path, monkeypatch, make_video):
     monkeypatch.chdir(tmp_path)
     make_video(Path("clip.mp4"), num_frames=4, size=(50, 70))
     write_frames(Path("scene"), "png")
-
-    def extract(*options):
-        command = ["pipelines.cli.main", "extract", "flow", *options, "-o", "out"]
-        answer = Workspace(tmp_path, REPOSITORY, {}).execute(command)
-        assert answer.returncode == 0, answer.stdout
 
     def solve(video):
         with VideoReader(Path(video), None) as reader:
@@ -262,12 +313,17 @@ def test_float_flow_and_previews_of_single_videos(tmp_path, monkeypatch, make_vi
     with VideoReader(Path("out/clip/flow.preview.mp4"), None) as reader:
         assert [frame.shape for frame in reader] == [(50, 140, 3)] * 3
 
-    extract("scene", "--format", "npy")
+    stored = {path: path.stat().st_mtime for path in Path().glob("results/images/**/*.h5")}
+    extract_flow(tmp_path, "clip.mp4", "--format", "npy")
+    assert stored == {path: path.stat().st_mtime for path in Path().glob("results/images/**/*.h5")}
+    np.testing.assert_equal(np.load("out/clip/flow_00001.npy"), fields[0])
+
+    extract_flow(tmp_path, "scene")
     np.testing.assert_equal(
         np.load("out/scene/flow_00007.npy"), np.moveaxis(solve("scene")[6], 0, -1)
     )
     assert np.median(solve("scene")[:, 0]) == pytest.approx(-1, abs=0.1)
     assert Path("out/float_flow_list.txt").read_text() == "clip 3\nscene 7\n"
 
-    extract("clip.mp4", "--size", "32")
+    extract_flow(tmp_path, "clip.mp4", "scene", "--size", "32")
     assert sorted(path.suffix for path in Path("out/clip").iterdir()) == [".jpg"] * 4 + [".npy"] * 3

@@ -12,11 +12,11 @@ from tests.commands import run_command
 
 @pytest.fixture
 def extract(tmp_path):
-    """Factory of the shard of all videos in `tmp_path / "videos"`."""
+    """Factory of the shard of the videos in `tmp_path / "videos"`: all, or these `names`."""
 
-    def make(kind="frame_images", **settings):
+    def make(kind="frame_images", names=(), **settings):
         root, probed = tmp_path / "videos", []
-        for path in sorted(root.rglob("*.*")):
+        for path in [root / name for name in names] or sorted(root.rglob("*.*")):
             name = path.relative_to(root).as_posix()
             probed.append(replace(probe_file(path), video_id=f"mine/{name[:-4]}", path=name))
         write_probed(tmp_path / "probed.parquet", probed, {})

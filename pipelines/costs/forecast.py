@@ -48,6 +48,7 @@ from pipelines.plan.job import Job
 from pipelines.plan.plan import Plan
 from pipelines.settings.checks import converted
 from pipelines.settings.training import VideoNetworkRecipe
+from pipelines.video.segments import frames_of
 
 # Warn if a run is estimated to take longer than this.
 LONG_SECONDS = 7 * 86_400
@@ -228,8 +229,8 @@ def _read_headers(root: str, videos: Sequence[Video], count: int) -> list[Typica
                 sample.append(TypicalVideo(times.num_frames, times.fps, 0, 0))
             continue
         with suppress(PipelineError, OSError), closing(VideoContainer(path)) as file:
-            if file.num_declared:
-                sample.append(TypicalVideo(file.num_declared, file.fps, file.height, file.width))
+            if num_frames := len(frames_of(video.video_id, file.num_declared)):
+                sample.append(TypicalVideo(num_frames, file.fps, file.height, file.width))
     return sample
 
 
@@ -280,6 +281,8 @@ def advice(plan: Plan, jobs: Collection[Job], estimate: Forecast) -> str:
 
 def smaller_run(plan: Plan, jobs: Collection[Job]) -> str:
     """Return advice on the settings that would make a run smaller."""
+    if any(job.name == "export_network" for job in jobs):
+        return "`motion pretrain --preset cpu_pretraining` needs no GPU, and is the smallest."
     targets = sorted({job.wildcards.get("target", "") for job in jobs} & {*plan.settings.targets})
     if not targets:
         return f"The preset {SMALL_PRESET} is much smaller than the papers'."

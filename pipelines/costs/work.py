@@ -291,12 +291,11 @@ class Training(Task):
     num_models: int = 1  # The final network and the kept checkpoints.
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
-        recipe, steps = self.recipe, self.recipe.schedule.length
-        num_samples = len(videos)
+        recipe, num_samples = self.recipe, len(videos)
         if self.has_key_frames:
             num_samples = sum(min(AVA_SECONDS, round(video.duration_seconds)) for video in videos)
-        if recipe.schedule.unit == "epochs":
-            steps *= math.ceil(num_samples / recipe.videos_per_step)
+        steps_per_unit = recipe.schedule.steps_per_unit(num_samples, recipe.videos_per_step)
+        steps = math.ceil(recipe.schedule.length * steps_per_unit)
         clips_per_video = self.clips_per_video or recipe.clips_per_video
         num_clips, size = steps * recipe.videos_per_step * clips_per_video, self.backbone
         loaded = tuple(

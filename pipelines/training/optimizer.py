@@ -94,14 +94,7 @@ def shares_by_depth(backbone: Backbone, decay: float) -> dict[nn.Parameter, floa
 
 
 def steps_per_unit(schedule: ScheduleConfig, num_videos: int, videos_per_step: int) -> Fraction:
-    """Return 1 for a schedule in steps, and `ceil(num_videos / videos_per_step)` for epochs.
-
-    If a step has more samples than there are videos, it spans several epochs.
-    """
-    if schedule.unit == "steps":
-        return Fraction(1)
-    epoch = Fraction(num_videos, videos_per_step)
-    return Fraction(math.ceil(epoch)) if epoch > 1 else epoch
+    return schedule.steps_per_unit(num_videos, videos_per_step)
 
 
 def in_steps(schedule: ScheduleConfig, num_videos: int, videos_per_step: int) -> ScheduleConfig:

@@ -9,6 +9,7 @@ from pipelines.cli.pretrain_settings import SettingsFile
 from pipelines.evaluation.intervals import NORMAL_QUANTILE
 from pipelines.io.parquet import read_table
 from pipelines.io.system import command_line
+from pipelines.settings.methods import as_built
 from pipelines.tables.counts_store import read_counts
 from pipelines.tables.gains import gain_lines
 from pipelines.tables.runs_store import RUNS_SCHEMA
@@ -22,8 +23,10 @@ MIN_TEST_CLIPS = 100
 def print_score(file: SettingsFile, method: str) -> None:
     """Print a method's row of the finished leaderboard, and the commands that follow it."""
     table, baseline = Path("results", f"{file.name}_leaderboard"), file.baseline(method)
-    target = file.resolved()[0]
-    baseline_title = "random initialisation" if baseline == "random" else f"the weights {baseline}"
+    target, preset = file.resolved()
+    baseline_title = f"the weights {baseline}"
+    if baseline == "random":
+        baseline_title = as_built("random initialisation", preset["backbones"]["appearance"])
     (gain,) = gain_lines(read_counts(Path(f"{table}_counts.csv")), [(method, "top1", baseline)])
     runs = read_table(Path(f"{table}_runs.parquet"), RUNS_SCHEMA, "build_table")
     runs = runs[runs["method"] == method]

@@ -1,6 +1,6 @@
 """Decide which file counts for a recording, animal and behaviour, and say why.
 
-docs/rules.md has the rules, in the order of `choose_observations`.
+docs/special_cases.md has the rules, in the order of `choose_observations`.
 """
 
 from collections import defaultdict

@@ -1,6 +1,6 @@
 """Combine several observations of one video, so that no time is counted twice.
 
-The rules are in docs/rules.md. Labels by frame and detections state which subjects and
+The rules are in docs/special_cases.md. Labels by frame and detections state which subjects and
 behaviours they cover. For the others, that is inferred from their events, including those in other
 chapters.
 """

@@ -1,6 +1,6 @@
 """The one matcher from the names in annotation files to a study's recordings.
 
-A recording is a video or, without one, a track file. docs/rules.md has the search order.
+A recording is a video or, without one, a track file. docs/special_cases.md has the search order.
 """
 
 from collections import Counter, defaultdict

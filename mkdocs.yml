@@ -4,12 +4,13 @@ strict: true
 use_directory_urls: false # so that site/index.html works without a server
 hooks: [docs/scripts/site_hooks.py]
 validation: {omitted_files: warn, absolute_links: warn, unrecognized_links: warn, anchors: warn}
+not_in_nav: /rules.md # forwards the links of earlier releases
 
 nav:
   - Home: index.md
   - Start: [concepts.md, installation.md, tutorial_method.md, tutorial_clips.md, tutorial_recordings.md]
   - The papers: [motionfit.md, modist.md, mosi.md, video_la_idt.md, pretrain.md, results.md, generated/ucf101_tables.md, tables.md, own_code.md, datasets.md, figures.md, extract.md]
-  - Running: [reruns.md, cluster.md, gpu.md, costs.md]
+  - Running: [reruns.md, cluster.md, gpu.md, full_size.md, costs.md]
   - Clips: [training.md, inference.md, encoders.md, leaderboard.md]
   - Recordings: [recordings.md, review.md, marks.md, animals.md, budgets.md, totals.md, results_recordings.md]
   - Reference: [commands.md, special_cases.md, methods.md, api.md, settings.md, artifacts.md, data_sources.md, upgrading.md, CHANGELOG.md]

@@ -1,5 +1,5 @@
 # A table of each paper with its networks, clips and batches, on 16 videos for 40 steps per training.
-# It tests a machine and measures its speed; the scores mean nothing. docs/motionfit.md#from-a-new-gpu-machine-to-table-5 has the commands.
+# It tests a machine and measures its speed; the scores mean nothing. docs/full_size.md has the commands.
 datasets:
   rehearsal: {adapter: ucf101, root: data/ucf101, classes: 2, videos_per_class: 4, num_shards: 2}
 targets:

@@ -75,7 +75,7 @@ def _cost(plan: Plan, target: str) -> Iterator[str]:
     if is_on_kinetics and plan.settings.presets.is_full_size(plan.preset(target)):
         yield (
             "Before you download: with the papers' settings, Table 5 takes days on a GPU and "
-            "hundreds of GB of disk. docs/motionfit.md has the forecasts, and cheaper checks to "
+            "hundreds of GB of disk. docs/full_size.md has the forecasts, and cheaper checks to "
             "run first. For a laptop's version on nine classes of UCF101, without Kinetics, add in "
             "a clone: "
             "--configfile docs/examples/ucf101_few_labels.yaml docs/examples/one_seed.yaml"

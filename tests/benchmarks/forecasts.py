@@ -4,7 +4,7 @@ In an empty folder, with the clone on PYTHONPATH and a simulated GPU:
 
     python -m tests.simulated_cuda.machines "RTX 4090" python -m tests.benchmarks.forecasts
 
-It writes forecasts.csv: the steps of docs/motionfit.md on 16 cores, each without the jobs of
+It writes forecasts.csv: the steps of docs/full_size.md on 16 cores, each without the jobs of
 earlier steps, its cheap checks, each paper's main table on 16 and 32 cores, and each paper's total.
 Kinetics has 340 x 256 px, except in the rows with 720p.
 """

@@ -1,4 +1,4 @@
-"""The cheap checks of docs/motionfit.md."""
+"""The cheap checks of docs/full_size.md."""
 
 import shutil
 from pathlib import Path

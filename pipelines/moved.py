@@ -1,4 +1,4 @@
-"""Legacy (0.1 to 0.13): keep moved modules importable under their former names.
+"""Legacy (0.1 to 0.14): keep moved modules importable under their former names.
 
 >>> import pipelines.motion.edge_store  # is pipelines.flow.edge_store
 """
@@ -14,10 +14,11 @@ from types import CodeType, ModuleType
 # The packages that are now in `labs`. The tables below name them without that prefix.
 LABS = (
     *("annotations", "tracks", "studies", "features", "classifiers", "observations", "events"),
-    *("inference", "student", "api", "web_pages", "labelling"),
+    *("inference", "student", "api", "web_pages", "labelling", "datasets"),
 )
 # Renamed packages, whose modules kept their names.
 FOLDERS = {
+    "data.own": "datasets",
     "descriptors": "classifiers",
     "detection": "action_boxes",
     "encoders": "classifiers",
@@ -33,9 +34,10 @@ SPLIT_OFF = {
     ("classifiers", "evaluation"): "classify_vectors",
     ("classifiers", "features"): "describe_looks describe_motion encode_videos fetch_encoder "
     "frozen_encoder motion_grid motion_volume",
-    ("data", "data.own"): "class_folders clip_columns recording_summary recording_tracks "
+    ("data", "datasets"): "class_folders clip_columns recording_summary recording_tracks "
     "recordings",
     ("data", "studies"): "annotation_files event_labels",
+    ("data.own", "data"): "folder_adapter",
     ("data.own", "studies"): "annotation_files event_labels search_tables study study_recordings "
     "study_time study_videos",
     ("data.own", "video"): "duplicates",
@@ -61,17 +63,17 @@ MODULES = {
     "clustering.features_store": "io.features_store",
     "clustering.pseudolabel_store": "clustering.assign_pseudolabels",
     "data.action_box_store": "data.listing",
-    "data.annotations": "data.own.csv_adapter",
-    "data.class_keys": "data.own.class_shortcuts",
+    "data.annotations": "datasets.csv_adapter",
+    "data.class_keys": "datasets.class_shortcuts",
     "data.copies": "video.duplicates",
-    "data.drawn_record": "data.own.split_record",
-    "data.drawn_splits": "data.own.random_splits",
-    "data.folder": "data.own.folder_adapter",
+    "data.drawn_record": "datasets.split_record",
+    "data.drawn_splits": "datasets.random_splits",
+    "data.folder": "data.folder_adapter",
     "data.overlap_store": "data.report_overlap",
     "data.probe_videos": "video.probe_videos",
     "data.source_store": "data.select_source",
     "data.synthetic_motion": "data.demo",
-    "data.typed_labels": "data.own.manual_labels",
+    "data.typed_labels": "datasets.manual_labels",
     "data.usable_videos": "video.shards video.probed_files",
     "data.video_container": "video.container",
     "data.video_files": "video.video_files",
@@ -143,8 +145,8 @@ MODULES = {
 def names_today(name: str) -> list[str]:
     """Return the current names of the modules that hold the contents of a former module."""
     package, _, rest = name.partition(".")
-    folder, _, module = rest.partition(".")
-    if package != "pipelines" or not module:
+    folder, _, module = rest.rpartition(".")
+    if package != "pipelines" or not folder:
         return [name]
     usual = f"{FOLDERS.get(folder, folder)}.{module}"
     modules = MODULES.get(rest) or MODULES.get(usual, usual)
@@ -163,10 +165,8 @@ class MovedModules(MetaPathFinder):
         package, _, rest = name.partition(".")
         if package != "pipelines" or not rest:
             return None
-        folder, _, module = rest.partition(".")
-        if not module:
-            is_moved = folder in (*FOLDERS, *LABS, "objectives")
-            return ModuleSpec(name, None, is_package=True) if is_moved else None
+        if rest in (*FOLDERS, *LABS, "objectives"):
+            return ModuleSpec(name, None, is_package=True)
         today = names_today(name)
         spec = importlib.util.find_spec(today[0]) if today != [name] else None
         return spec and ModuleSpec(name, _Alias(today), origin=spec.origin)

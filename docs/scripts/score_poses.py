@@ -20,9 +20,9 @@ import pandas as pd
 from scipy.ndimage import uniform_filter1d
 from sklearn.ensemble import HistGradientBoostingClassifier
 
-from pipelines.data.own.recordings import Recording
 from pipelines.io.arrays import FloatArray, IntArray
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.recordings import Recording
 from pipelines.labs.events import fit_detector, smoothing
 from pipelines.labs.events.annotated_recordings import read_annotated_recordings, sources_of
 from pipelines.labs.events.detector import EventDetector

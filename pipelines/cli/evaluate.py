@@ -59,8 +59,8 @@ def evaluate(
             kind of file.
     """
     from pipelines.data.catalog import explain_permission_error
-    from pipelines.data.own.clip_labels import read_clip_labels
     from pipelines.labs.api.arguments import output_path
+    from pipelines.labs.datasets.clip_labels import read_clip_labels
     from pipelines.labs.inference.event_member import Events
     from pipelines.labs.inference.model import Model
     from pipelines.labs.inference.model_folder import load_model
@@ -104,7 +104,7 @@ def _evaluate(args: argparse.Namespace) -> None:
 
 
 def _summary(evaluation: "Evaluation", training_date: str) -> Iterator[str]:
-    from pipelines.data.own.scene_groups import lack_groups
+    from pipelines.labs.datasets.scene_groups import lack_groups
 
     num_clips = len(evaluation.predictions)
     low, high = (score_text(100 * bound) for bound in evaluation.interval)

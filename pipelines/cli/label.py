@@ -96,7 +96,7 @@ def _label(args: argparse.Namespace) -> None:
             f"{args.labels}: expected the table of `motion find` or of the labelling interface, "
             "found no such file; the latter is in your Downloads folder"
         )
-    from pipelines.data.own.manual_labels import add_labels
+    from pipelines.labs.datasets.manual_labels import add_labels
     from pipelines.labs.labelling.add_reviewed import add_reviewed
     from pipelines.labs.labelling.review import find_review, is_search
 
@@ -180,7 +180,7 @@ def _locate_new_table(options: "CsvOptions") -> "CsvOptions":
     """Put a new --table in the working folder. One that the recordings' folder has stays there."""
     from msgspec.structs import replace
 
-    from pipelines.data.own.csv_adapter import table_path
+    from pipelines.labs.datasets.csv_adapter import table_path
     from pipelines.labs.studies.annotation_files import USUAL_TABLE
 
     if options.annotations == USUAL_TABLE or table_path(Path(options.root), options).exists():
@@ -189,8 +189,8 @@ def _locate_new_table(options: "CsvOptions") -> "CsvOptions":
 
 
 def _annotate(path: Path, options: "CsvOptions", is_blind: bool) -> NoReturn:
-    from pipelines.data.own.csv_adapter import table_path
     from pipelines.labs.annotations.observed_file import read_sidecar
+    from pipelines.labs.datasets.csv_adapter import table_path
     from pipelines.labs.labelling.playlist import open_annotations
     from pipelines.labs.studies.annotation_files import USUAL_TABLE
 

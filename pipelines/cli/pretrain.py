@@ -108,8 +108,8 @@ def _fit_to_folder(
     from pipelines.cli.pretrain_schedules import trainings_of
     from pipelines.cli.pretrain_settings import fitted, for_few_videos
     from pipelines.costs.work import stored_frames
+    from pipelines.data.folder_adapter import SPLIT
     from pipelines.data.manifest import read_manifest
-    from pipelines.data.own.folder_adapter import SPLIT
     from pipelines.data.select_source import read_source
 
     probed = read_manifest(Path("results/data", file.name, f"splits/{SPLIT}.parquet"))
@@ -140,7 +140,7 @@ def _fit_to_folder(
 
 
 def _check_labelled(folder: Path | None) -> None:
-    from pipelines.data.own.csv_adapter import annotated_recordings
+    from pipelines.labs.datasets.csv_adapter import annotated_recordings
 
     if folder and annotated_recordings(read_dataset_options(folder)):
         raise ConfigError(
@@ -174,7 +174,7 @@ def _describe(file: "SettingsFile", method: str, are_photos: bool) -> Iterator[s
 
 
 def _source_names(file: "SettingsFile") -> list[str]:
-    from pipelines.data.own.folder_adapter import SPLIT
+    from pipelines.data.folder_adapter import SPLIT
     from pipelines.settings.datasets import parse_entry
 
     entries = map(parse_entry, file.resolved()[0]["source"])

@@ -271,7 +271,7 @@ def _check_options(
     dataset: Section, unlabelled: bool, student: bool, network: bool, tiers: Sequence[str]
 ) -> None:
     """Refuse the options that don't suit a folder, before they are saved in its settings."""
-    from pipelines.data.own.csv_adapter import annotated_recordings
+    from pipelines.labs.datasets.csv_adapter import annotated_recordings
     from pipelines.labs.studies.annotation_files import USUAL_TABLE
     from pipelines.settings.datasets import CsvOptions
     from pipelines.video.tracker_names import is_track_file
@@ -293,7 +293,7 @@ def _check_options(
 
 
 def _check_column(dataset: Section, column: str, option: str) -> None:
-    from pipelines.data.own.csv_adapter import annotated
+    from pipelines.labs.datasets.csv_adapter import annotated
     from pipelines.labs.observations.dataset_columns import check_dataset_column, group_by_column
 
     root = Path(dataset["root"]).expanduser()

@@ -10,16 +10,16 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from pipelines.data import ava, demo, hmdb51, images, kinetics, ssv2, ucf101
+from pipelines.data import ava, demo, folder_adapter, hmdb51, images, kinetics, ssv2, ucf101
 from pipelines.data.class_subsets import select_classes
 from pipelines.data.download_sources import download_command, unfinished_marker
 from pipelines.data.listing import ActionBox, Adapter, Listing
 from pipelines.data.listing_cache import cached_listing
 from pipelines.data.long_recordings import in_segments
 from pipelines.data.manifest import Video
-from pipelines.data.own import csv_adapter, folder_adapter
 from pipelines.io.errors import ConfigError, DatasetError, check_one_of, listed
 from pipelines.labs.annotations.answers import ANSWERS
+from pipelines.labs.datasets import csv_adapter
 from pipelines.labs.tracks.track_files import recordings_below
 from pipelines.labs.tracks.unused_files import track_files_below
 from pipelines.settings.checks import converted

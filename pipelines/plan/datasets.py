@@ -22,11 +22,6 @@ from pipelines.data.labelled_videos import group_subset, groups_by_class, within
 from pipelines.data.listing import Adapter, Listing
 from pipelines.data.listing_cache import read_cache, write_cache
 from pipelines.data.manifest import ROLES, shard_of
-from pipelines.data.own.csv_adapter import annotated
-from pipelines.data.own.random_splits import update_annotations
-from pipelines.data.own.recording_summary import write_summary
-from pipelines.data.own.recordings import AnnotatedDataset, Recording
-from pipelines.data.own.scene_groups import lack_groups
 from pipelines.data.select_split import encode_list, shard_files, split_videos
 from pipelines.data.splits import hold_out, percent_of, source_split, videos_in_role
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed, not_among
@@ -34,6 +29,11 @@ from pipelines.io.file_identity import file_state
 from pipelines.io.progress import reported
 from pipelines.io.provenance import code_version
 from pipelines.labs.annotations.assumptions import Assumption, describe_assumptions
+from pipelines.labs.datasets.csv_adapter import annotated
+from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.labs.datasets.recording_summary import write_summary
+from pipelines.labs.datasets.recordings import AnnotatedDataset, Recording
+from pipelines.labs.datasets.scene_groups import lack_groups
 from pipelines.labs.studies.study_time import review_times
 from pipelines.plan.stage import scratch_file
 from pipelines.settings.datasets import WHOLE, CsvOptions, SourceEntry, parse_entry, parse_part

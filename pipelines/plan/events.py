@@ -10,17 +10,17 @@ from pathlib import Path
 import msgspec
 
 from pipelines.data.listing_cache import read_cache, write_cache
-from pipelines.data.own.recordings import (
-    Recording,
-    check_testable,
-    crop_mode_of,
-    in_seconds,
-)
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, ContractError, not_among
 from pipelines.io.file_identity import file_state
 from pipelines.io.provenance import results_version
 from pipelines.labs.annotations.answers import SCORED_ANSWERS
+from pipelines.labs.datasets.recordings import (
+    Recording,
+    check_testable,
+    crop_mode_of,
+    in_seconds,
+)
 from pipelines.labs.features.legacy_boxes import LegacyBoxes
 from pipelines.labs.features.step_settings import StepSettings, choose_step_settings
 from pipelines.labs.features.step_source import COMMAND, FOLDER, StepSource

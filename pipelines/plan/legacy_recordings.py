@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from pipelines.data.own.recordings import Recording
+from pipelines.labs.datasets.recordings import Recording
 
 
 def earlier_forms(

@@ -3,8 +3,8 @@
 import shlex
 from pathlib import Path
 
-from pipelines.data.own.csv_adapter import table_path
 from pipelines.io.errors import ConfigError
+from pipelines.labs.datasets.csv_adapter import table_path
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.plan.classifiers import features_folder, without_looks
 from pipelines.plan.evaluation import teacher_of

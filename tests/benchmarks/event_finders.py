@@ -19,8 +19,8 @@ from pathlib import Path
 import numpy as np
 from msgspec.structs import replace
 
-from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.events.annotated_recordings import read_annotated_recordings, sources_of
 from pipelines.labs.events.event_volumes import with_event_volumes
 from pipelines.labs.events.fit_detector import learn

@@ -11,8 +11,8 @@ from pathlib import Path
 
 from sklearn.metrics.cluster import pair_confusion_matrix
 
-from pipelines.data.own.scene_groups import infer_groups, scene_of
 from pipelines.labs.annotations.annotation_table import read_annotations
+from pipelines.labs.datasets.scene_groups import infer_groups, scene_of
 
 
 def measure(table: Path) -> str:

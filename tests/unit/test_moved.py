@@ -19,6 +19,21 @@ def test_a_former_name_is_the_same_module(former):
     assert module.__name__ == module.__spec__.name == today
 
 
+@pytest.mark.parametrize(
+    ("former", "today"),
+    [
+        ("data.own.recordings", "labs.datasets.recordings"),
+        ("data.own.folder_adapter", "data.folder_adapter"),
+        ("data.own.study", "labs.studies.study"),
+        ("data.recordings", "labs.datasets.recordings"),
+    ],
+)
+def test_the_modules_of_users_datasets_keep_their_names(former, today):
+    module = importlib.import_module(f"pipelines.{former}")
+
+    assert module.__name__ == f"pipelines.{today}"
+
+
 def test_a_former_module_may_lie_in_several():
     module = importlib.import_module("pipelines.tables.rows")
 

@@ -12,7 +12,7 @@ import numpy as np
 import pandas as pd
 import yaml
 
-from pipelines.data.own.random_splits import update_annotations
+from pipelines.labs.datasets.random_splits import update_annotations
 from tests.films import write_film
 from tests.pose_recordings import FPS, tracks_of, write_recording
 from tests.workflow.workspace import REPOSITORY, Workspace

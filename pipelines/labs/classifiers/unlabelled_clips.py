@@ -12,11 +12,11 @@ from typing import NamedTuple
 import msgspec
 
 from pipelines.data.manifest import ProbedVideo
-from pipelines.data.own.class_folders import recordings_of
-from pipelines.data.own.scene_groups import describe_scenes
 from pipelines.data.splits import videos_in_role
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import ConfigError
+from pipelines.labs.datasets.class_folders import recordings_of
+from pipelines.labs.datasets.scene_groups import describe_scenes
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.probed_files import read_probed
 

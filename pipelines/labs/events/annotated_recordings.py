@@ -6,11 +6,11 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pipelines.data.own.recordings import Recording, crop_mode_of, in_seconds, remove_gaps
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.labs.annotations.intervals import merged, within, without
 from pipelines.labs.annotations.skipped import Skipped
 from pipelines.labs.annotations.timed_events import Event, with_length
+from pipelines.labs.datasets.recordings import Recording, crop_mode_of, in_seconds, remove_gaps
 from pipelines.labs.events.event_volumes import volume_readers
 from pipelines.labs.events.training_recordings import AnnotatedRecording
 from pipelines.labs.events.video_scorer import VideoInputs

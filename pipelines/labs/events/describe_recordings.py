@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.data.own.recordings import Recording, in_seconds
 from pipelines.io.command import run
 from pipelines.io.features_store import CACHES
+from pipelines.labs.datasets.recordings import Recording, in_seconds
 from pipelines.labs.features.motion_windows import NUM_SUMMARY
 from pipelines.labs.features.step_features import read_step_features
 from pipelines.labs.features.step_settings import StepSettings

@@ -12,7 +12,6 @@ import msgspec
 import numpy as np
 import safetensors.numpy
 
-from pipelines.data.own.recordings import Recording, check_testable, crop_mode_of
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.errors import DatasetError
@@ -21,6 +20,7 @@ from pipelines.io.scores import score_text
 from pipelines.labs.annotations.intervals import ALWAYS, merged, within, without
 from pipelines.labs.annotations.skipped import Skipped, skipped_notes, warn_of_skipped
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.recordings import Recording, check_testable, crop_mode_of
 from pipelines.labs.events.annotated_recordings import (
     read_annotated_recordings,
     sources_of,

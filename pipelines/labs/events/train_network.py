@@ -10,10 +10,10 @@ import numpy as np
 import torch
 from msgspec.structs import replace
 
-from pipelines.data.own.recordings import Recording
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.io.content import content_digest
+from pipelines.labs.datasets.recordings import Recording
 from pipelines.labs.events.annotated_recordings import read_annotated_recordings, sources_of
 from pipelines.labs.events.fit_with_video_network import VIDEO_NETWORK_BACKGROUND, FoldVideoNetwork
 from pipelines.labs.events.tcn import sampling_weights

@@ -11,7 +11,7 @@ from pipelines.labs.tracks.keypoint_survey import MIN_VISIBILITY, Survey, survey
 from pipelines.labs.tracks.keypoints import NO_KEYPOINTS, Skeleton
 
 if TYPE_CHECKING:
-    from pipelines.data.own.recordings import Recording
+    from pipelines.labs.datasets.recordings import Recording
 
 
 class KeypointChoice(NamedTuple):

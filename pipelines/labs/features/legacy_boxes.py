@@ -11,8 +11,8 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.data.own.recording_tracks import own_tracks_digest, tracks_digest
 from pipelines.io.atomic import write_text
+from pipelines.labs.datasets.recording_tracks import own_tracks_digest, tracks_digest
 from pipelines.labs.features.step_source import FOLDER, StepSource, read_source
 from pipelines.labs.tracks.track_reading import FOLDER_BOXES
 

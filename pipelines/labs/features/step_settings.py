@@ -17,7 +17,7 @@ from pipelines.labs.tracks.stray_points import read_sample_seconds
 from pipelines.video.tracker_names import is_track_file
 
 if TYPE_CHECKING:
-    from pipelines.data.own.recordings import Recording
+    from pipelines.labs.datasets.recordings import Recording
 
 STEP_SECONDS, SHORT_STEP_SECONDS = 0.2, 0.1
 # The short step is used if a quarter of the annotated states span fewer steps than this.

@@ -10,10 +10,10 @@ from typing import Self
 
 import msgspec
 
-from pipelines.data.own.recording_tracks import own_tracks_digest
 from pipelines.io.errors import DatasetError, UnreadableVideoError, raise_machine_error
 from pipelines.io.file_identity import digest_of, sampled_digest
 from pipelines.io.provenance import results_version
+from pipelines.labs.datasets.recording_tracks import own_tracks_digest
 from pipelines.labs.features.keypoint_features import MAX_KEYPOINTS
 from pipelines.labs.features.step_settings import StepSettings
 from pipelines.labs.tracks.keypoint_survey import survey_keypoints

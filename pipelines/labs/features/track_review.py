@@ -24,7 +24,7 @@ from pipelines.labs.tracks.stray_points import (
 from pipelines.labs.tracks.unused_files import by_reason
 
 if TYPE_CHECKING:
-    from pipelines.data.own.recordings import Recording
+    from pipelines.labs.datasets.recordings import Recording
 
 # A keypoint is reported if it is seen less than this fraction as often as expected.
 LOW_VISIBILITY = 0.7

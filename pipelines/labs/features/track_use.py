@@ -4,9 +4,9 @@ from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from pipelines.data.own.recording_tracks import why_unusable
 from pipelines.io.errors import listed
 from pipelines.labs.annotations.frame_columns import MAX_LISTED_COLUMNS
+from pipelines.labs.datasets.recording_tracks import why_unusable
 from pipelines.labs.features.keypoint_choice import KeypointChoice, choose_keypoints
 from pipelines.labs.features.step_settings import StepSettings
 from pipelines.labs.features.track_review import (
@@ -36,7 +36,7 @@ from pipelines.labs.features.track_review import (  # noqa: F401
 from pipelines.labs.tracks.stray_points import MIN_FAULT_SAMPLES, MIN_FAULT_SECONDS  # noqa: F401
 
 if TYPE_CHECKING:
-    from pipelines.data.own.recordings import Recording
+    from pipelines.labs.datasets.recordings import Recording
 
 
 def describe_track_use(

@@ -10,11 +10,11 @@ from statistics import fmean
 import pandas as pd
 from sklearn.metrics import precision_recall_fscore_support
 
-from pipelines.data.own.clip_labels import LabelledClip
 from pipelines.evaluation.metrics import score_tests
 from pipelines.io.errors import DatasetError, MachineError, listed
 from pipelines.io.progress import Progress
 from pipelines.labs.annotations.annotation_table import class_key
+from pipelines.labs.datasets.clip_labels import LabelledClip
 from pipelines.labs.inference.model import DIGEST_LENGTH, Model, Prediction, Unusable
 from pipelines.labs.inference.predict_videos import class_table
 from pipelines.video.container import VideoContainer

@@ -23,7 +23,6 @@ from msgspec.structs import replace
 
 from pipelines.data.labelled_videos import read_labelled_videos
 from pipelines.data.manifest import ProbedVideo, read_manifest
-from pipelines.data.own.scene_groups import is_divided, lack_groups
 from pipelines.data.splits import videos_in_role
 from pipelines.evaluation.metrics import TestScore, score_tests
 from pipelines.evaluation.prediction_store import read_class_names, read_predictions
@@ -34,6 +33,7 @@ from pipelines.io.parquet import read_stamp
 from pipelines.io.scores import score_text
 from pipelines.labs.annotations.timed_events import BACKGROUND
 from pipelines.labs.classifiers.familiarity import MAX_REJECTED
+from pipelines.labs.datasets.scene_groups import is_divided, lack_groups
 from pipelines.labs.features.appearance import read_encoder
 from pipelines.labs.features.motion_volume import frame_size
 from pipelines.labs.inference.members import (

@@ -5,7 +5,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, pairwise
 from pathlib import Path
 
-from pipelines.data.own.csv_adapter import annotated, table_path
 from pipelines.io.atomic import sibling
 from pipelines.io.csv_rows import csv_bytes
 from pipelines.io.errors import ConfigError, PipelineError, listed
@@ -20,6 +19,7 @@ from pipelines.labs.annotations.observed_table import BY_PERSON, ObservedTable, 
 from pipelines.labs.annotations.review_table import CLASSES, REVIEWED, STATUS, encode_classes
 from pipelines.labs.annotations.skipped import warn_of_skipped
 from pipelines.labs.annotations.timed_events import NOTHING, Event, seconds_text
+from pipelines.labs.datasets.csv_adapter import annotated, table_path
 from pipelines.labs.features.step_source import video_digest
 from pipelines.labs.labelling.review import find_review
 from pipelines.labs.observations.caveats import count_checked_elsewhere, list_detected

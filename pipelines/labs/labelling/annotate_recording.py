@@ -9,12 +9,12 @@ import msgspec
 from werkzeug.exceptions import BadRequest, NotFound
 from werkzeug.wrappers import Response
 
-from pipelines.data.own.class_shortcuts import ClassKeys, follow_table
 from pipelines.io.colours import assign_colours
 from pipelines.io.csv_rows import clean_cell
 from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.annotations.cells import UNCLEAR, is_missing
 from pipelines.labs.annotations.timed_events import NOTHING
+from pipelines.labs.datasets.class_shortcuts import ClassKeys, follow_table
 from pipelines.labs.labelling.blinding import record_blinding
 from pipelines.labs.labelling.local_server import Handler, as_json, decoded
 from pipelines.labs.labelling.playback import Playback

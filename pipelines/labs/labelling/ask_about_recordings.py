@@ -16,8 +16,6 @@ import numpy as np
 from werkzeug.exceptions import NotFound
 from werkzeug.wrappers import Response
 
-from pipelines.data.own.csv_adapter import annotated
-from pipelines.data.own.recordings import Recording, in_seconds
 from pipelines.io.atomic import explained_full_disk
 from pipelines.io.command import log
 from pipelines.io.errors import (
@@ -36,6 +34,8 @@ from pipelines.labs.annotations.assumptions import warn_of_assumptions
 from pipelines.labs.annotations.intervals import without
 from pipelines.labs.annotations.skipped import skipped_notes, warn_of_skipped
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.csv_adapter import annotated
+from pipelines.labs.datasets.recordings import Recording, in_seconds
 from pipelines.labs.events.detections import none_usable
 from pipelines.labs.events.questions import Question, Questions, question_seconds
 from pipelines.labs.features.extract_steps import crops_of

@@ -7,11 +7,11 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
-from pipelines.data.own.manual_labels import typed_labels, write_label_table
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import command_line, relative
+from pipelines.labs.datasets.manual_labels import typed_labels, write_label_table
 from pipelines.labs.labelling.active_learning import most_useful
 from pipelines.reports.clips import Clips, DatasetConfig, rendered, run_again
 

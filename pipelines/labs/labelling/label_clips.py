@@ -14,9 +14,9 @@ import numpy as np
 from werkzeug.exceptions import NotFound
 from werkzeug.wrappers import Response
 
-from pipelines.data.own.class_shortcuts import ClassKeys
 from pipelines.io.errors import likely_typo
 from pipelines.io.system import command_line
+from pipelines.labs.datasets.class_shortcuts import ClassKeys
 from pipelines.labs.labelling.active_learning import Answer, Described, Learned, change, learn
 from pipelines.labs.labelling.labelled_clips import ClipFolder, labelled_elsewhere
 from pipelines.labs.labelling.local_server import OPENING, Handler, as_json, decoded, serve

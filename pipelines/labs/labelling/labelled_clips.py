@@ -7,15 +7,15 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.data.listing import nameable_files
-from pipelines.data.own.class_folders import check_is_not_above, clips_in_folders
-from pipelines.data.own.csv_adapter import annotated_recordings, table_path
-from pipelines.data.own.manual_labels import prepare_table, set_label
-from pipelines.data.own.random_splits import update_annotations
-from pipelines.data.own.split_record import SplitRecord, read_record, write_record
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
 from pipelines.labs.annotations.annotation_table import COLUMNS, is_generated, read_annotations
+from pipelines.labs.datasets.class_folders import check_is_not_above, clips_in_folders
+from pipelines.labs.datasets.csv_adapter import annotated_recordings, table_path
+from pipelines.labs.datasets.manual_labels import prepare_table, set_label
+from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.labs.datasets.split_record import SplitRecord, read_record, write_record
 from pipelines.labs.features.motion_volume import read_motion
 from pipelines.labs.labelling.active_learning import Described
 from pipelines.labs.studies.annotation_files import USUAL_TABLE

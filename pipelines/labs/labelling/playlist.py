@@ -7,13 +7,13 @@ from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
-from pipelines.data.own.csv_adapter import annotated, table_path
 from pipelines.io.csv_rows import TABLE_ENDINGS, beginning_of, has_columns
 from pipelines.io.errors import RECORDING_ERRORS, ConfigError
 from pipelines.labs.annotations.assumptions import warn_of_assumptions
 from pipelines.labs.annotations.columns import EVENT_COLUMNS, event_columns
 from pipelines.labs.annotations.observation import StudyRecording
 from pipelines.labs.annotations.observed_file import Miss
+from pipelines.labs.datasets.csv_adapter import annotated, table_path
 from pipelines.labs.features.motion_volume import are_few_frames
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.studies.event_labels import EventTable, is_blank_clip_table

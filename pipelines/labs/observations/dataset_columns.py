@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pipelines.data.own.recordings import AnnotatedDataset, Recording
 from pipelines.io.errors import ConfigError, listed
+from pipelines.labs.datasets.recordings import AnnotatedDataset, Recording
 from pipelines.labs.observations.independence import (
     BORIS_OBSERVATION,
     GROUP,

@@ -11,10 +11,10 @@ import numpy as np
 import pandas as pd
 
 from pipelines.data.manifest import Video
-from pipelines.data.own.scene_groups import lack_groups, scene_of, scenes_text
 from pipelines.io.errors import listed
 from pipelines.io.scores import rounded_score
 from pipelines.labs.annotations.timed_events import BACKGROUND
+from pipelines.labs.datasets.scene_groups import lack_groups, scene_of, scenes_text
 from pipelines.reports.clips import percent as percent
 from pipelines.tables.compare_methods import Compared
 

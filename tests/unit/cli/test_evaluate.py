@@ -7,9 +7,9 @@ from msgspec.structs import replace
 from sklearn import metrics
 
 from pipelines import Model, PipelineError, Prediction, evaluate
-from pipelines.data.own.csv_adapter import list_videos
-from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.file_identity import digest_of
+from pipelines.labs.datasets.csv_adapter import list_videos
+from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.inference.model import DIGEST_LENGTH
 from pipelines.settings.datasets import CsvOptions
 from tests.unit.labs.inference.conftest import CLASSES, build_model

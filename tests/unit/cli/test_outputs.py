@@ -10,9 +10,9 @@ import pytest
 import torch
 
 from pipelines.cli import main
-from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.errors import PipelineError
 from pipelines.io.written_files import write_files
+from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.models.heads import build_classifier
 from pipelines.models.weights import ModelMeta, save_model
 from tests.searches import motion as run

@@ -14,7 +14,7 @@ from pipelines.data.demo import (
     list_videos,
     plan_videos,
 )
-from pipelines.data.own import csv_adapter as annotations_adapter
+from pipelines.labs.datasets import csv_adapter as annotations_adapter
 from pipelines.settings.datasets import CsvOptions, DemoConfig, DemoOptions
 from tests.commands import run_command
 

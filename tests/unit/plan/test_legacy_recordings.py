@@ -1,6 +1,6 @@
 import pytest
 
-from pipelines.data.own.recordings import Recording
+from pipelines.labs.datasets.recordings import Recording
 from pipelines.plan.legacy_recordings import earlier_forms
 
 TABLE = Recording("a.mp4", "a", (), ((0, 80),), True, observed=(("", 0, 80),))

@@ -71,7 +71,7 @@ def test_tracks_that_change_between_the_samples_are_extracted_again(planned):
 def test_only_a_recordings_own_boxes_count(planned, monkeypatch, stored_by):
     (boxes := Path("rec/boxes.csv")).write_text(BOXES)
     with monkeypatch.context() as patch:
-        for module in ("data.own.recording_tracks", "labs.features.step_store"):
+        for module in ("labs.datasets.recording_tracks", "labs.features.step_store"):
             if "0.11" in stored_by:
                 patch.setattr(f"pipelines.{module}.boxes_digest", lambda *_: "")
         plan, trained = planned()

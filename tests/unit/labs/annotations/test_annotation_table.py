@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.data.own.csv_adapter import annotated_recordings, list_videos
 from pipelines.io.errors import DatasetError
 from pipelines.labs.annotations.annotation_table import read_annotations
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.csv_adapter import annotated_recordings, list_videos
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import WINDOWS_DRIVES
 

@@ -8,11 +8,11 @@ import pandas as pd
 import pytest
 
 from pipelines import time_budget
-from pipelines.data.own.csv_adapter import annotated
-from pipelines.data.own.recordings import Recording
 from pipelines.io.errors import ConfigError
 from pipelines.labs.annotations.answers import Answer
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.csv_adapter import annotated
+from pipelines.labs.datasets.recordings import Recording
 from pipelines.labs.events import learn_events, tested_recordings, tested_store
 from pipelines.labs.events.annotated_recordings import _training_data
 from pipelines.labs.events.decoding import DetectedEvent

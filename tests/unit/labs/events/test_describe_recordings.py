@@ -1,9 +1,9 @@
 import msgspec
 import pytest
 
-from pipelines.data.own.recordings import Recording
 from pipelines.io.errors import DatasetError
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.recordings import Recording
 from pipelines.labs.events.describe_recordings import DescribeRecordings, main
 from pipelines.video.probed_files import ProbedFile, write_probed
 

@@ -7,8 +7,8 @@ import msgspec
 import numpy as np
 import pytest
 
-from pipelines.data.own.recordings import Recording
 from pipelines.labs.annotations.intervals import within
+from pipelines.labs.datasets.recordings import Recording
 from pipelines.labs.events.learn_events import LearnEvents, main
 from pipelines.labs.events.tested_recordings import tallies_of
 from pipelines.labs.events.tested_store import read_tested

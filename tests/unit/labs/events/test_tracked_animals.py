@@ -8,8 +8,8 @@ import msgspec
 import pytest
 
 from pipelines.cli.main import build_parser, main
-from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.io.errors import DatasetError
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.events import learn_events
 from pipelines.labs.events.annotated_recordings import read_annotated_recordings, sources_of
 from pipelines.labs.features.step_settings import StepSettings

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from pipelines.data.own.recordings import Recording
+from pipelines.labs.datasets.recordings import Recording
 from pipelines.labs.events import learn_events, smoothing, tested_recordings, tested_store
 from pipelines.labs.events.calibration import fit_calibration
 from pipelines.labs.events.decoding import DetectedEvent

@@ -7,8 +7,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.io.errors import DatasetError
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.events.detector import EventDetector, Scorer
 from pipelines.labs.events.feature_sets import KEYPOINTS, MOTION
 from pipelines.labs.events.find_events import Searcher

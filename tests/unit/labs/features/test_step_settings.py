@@ -1,8 +1,8 @@
 import numpy as np
 import pytest
 
-from pipelines.data.own.recordings import Recording
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.recordings import Recording
 from pipelines.labs.features.step_settings import choose_step_settings
 from tests.films import write_film
 

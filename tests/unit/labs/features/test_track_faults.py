@@ -6,7 +6,7 @@ import pandas as pd
 import pytest
 from scipy.ndimage import gaussian_filter1d
 
-from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.events.noise_augmentation import TOLERATED_JITTER
 from pipelines.labs.features.extract_steps import crops_of
 from pipelines.labs.features.step_features import absent_steps, read_step_features

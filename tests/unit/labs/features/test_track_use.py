@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.features.extract_steps import crops_of
 from pipelines.labs.features.step_settings import StepSettings, choose_step_settings
 from pipelines.labs.features.step_source import StepSource

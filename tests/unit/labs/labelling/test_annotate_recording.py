@@ -10,9 +10,9 @@ from werkzeug.exceptions import BadRequest
 from pipelines import time_budget
 from pipelines.cli import label
 from pipelines.data.generate_demo import write_video
-from pipelines.data.own.class_shortcuts import ClassKeys
-from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.class_shortcuts import ClassKeys
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.labelling.annotate_recording import Editor
 from pipelines.labs.labelling.labelled_clips import ClipFolder
 from pipelines.labs.labelling.playlist import has_recordings, open_annotations

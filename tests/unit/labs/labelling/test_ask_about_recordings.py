@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 
 from pipelines.cli.main import build_parser, main
-from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.io.errors import ConfigError
 from pipelines.labs.annotations.intervals import within
 from pipelines.labs.annotations.timed_events import NOTHING, Event
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.events.fit_detector import learn
 from pipelines.labs.events.training_recordings import AnnotatedRecording
 from pipelines.labs.features.step_features import read_step_features

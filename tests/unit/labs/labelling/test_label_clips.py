@@ -13,8 +13,8 @@ import cv2
 import numpy as np
 import pytest
 
-from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.errors import ConfigError
+from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.labelling.label_clips import MAX_OPEN_CLIPS, Labelling, label_handlers
 from pipelines.labs.labelling.labelled_clips import ClipFolder
 from pipelines.labs.labelling.playlist import open_annotations

@@ -7,9 +7,9 @@ import pandas as pd
 import pytest
 
 from pipelines import PipelineError, time_budget
-from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.labs.annotations.review_table import REVIEWED, STATUS
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.labelling.add_reviewed import add_reviewed
 from pipelines.labs.labelling.review import open_review
 from pipelines.labs.labelling.saved_progress import (

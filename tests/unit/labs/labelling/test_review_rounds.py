@@ -10,7 +10,7 @@ import pytest
 
 from pipelines import PipelineError, time_budget
 from pipelines.cli.main import build_parser
-from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.labelling.review import open_review
 from pipelines.labs.studies.event_labels import Entry
 from pipelines.settings.datasets import CsvOptions

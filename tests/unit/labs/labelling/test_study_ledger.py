@@ -21,7 +21,7 @@ from hypothesis.stateful import (
 )
 
 from pipelines import PipelineError, agreement, time_budget
-from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.settings.datasets import CsvOptions
 from tests import ledger
 from tests.ledger import ADDED, ANIMALS, DETECTABLE, SLOT_SECONDS, SLOTS, SOCIAL, Scoring, cells

@@ -8,9 +8,9 @@ import pandas as pd
 import pytest
 
 from pipelines import agreement, time_budget
-from pipelines.data.own.csv_adapter import annotated
 from pipelines.io.errors import ConfigError
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.csv_adapter import annotated
 from pipelines.labs.events import tested_recordings
 from pipelines.labs.observations.dataset_columns import check_dataset_column, list_extra_cells
 from pipelines.labs.observations.independence import find_units

@@ -13,7 +13,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 import pipelines
-from pipelines.data.own.csv_adapter import annotated_recordings
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.settings.datasets import CsvOptions
 from tests.annotation_files import write_eaf
 from tests.films import greys, write_film

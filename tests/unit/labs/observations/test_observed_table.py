@@ -11,8 +11,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pipelines import PipelineError, agreement, time_budget
-from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.labs.annotations.review_table import CLASSES, STATUS, decode_classes, encode_classes
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.labelling.add_reviewed import add_reviewed
 from pipelines.labs.labelling.review import open_review
 from pipelines.settings.datasets import CsvOptions

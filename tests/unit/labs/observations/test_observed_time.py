@@ -14,10 +14,10 @@ import pytest
 
 from pipelines import time_budget
 from pipelines.cli.main import build_parser, main
-from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.labs.annotations.event_files import read_annotations
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.events.annotated_recordings import _training_data
 from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.detections import Detections, Searched

@@ -12,12 +12,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import pipelines
-from pipelines.data.own.csv_adapter import annotated
-from pipelines.data.own.recording_summary import annotations_beside_clips
-from pipelines.data.own.recordings import in_seconds
 from pipelines.labs.annotations import intervals
 from pipelines.labs.annotations.event_files import FORMATS, format_of
 from pipelines.labs.annotations.sheets import EventFile
+from pipelines.labs.datasets.csv_adapter import annotated
+from pipelines.labs.datasets.recording_summary import annotations_beside_clips
+from pipelines.labs.datasets.recordings import in_seconds
 from pipelines.labs.events.annotated_recordings import _training_data
 from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.detections import Detections, Searched

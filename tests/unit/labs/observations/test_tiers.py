@@ -7,8 +7,8 @@ import pytest
 
 from pipelines.cli.main import build_parser, main
 from pipelines.cli.train import read_dataset_options, write_settings
-from pipelines.data.own.csv_adapter import annotated_recordings
 from pipelines.io.errors import ConfigError
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.detections import Detections, Searched
 from pipelines.labs.events.event_exports import write_events

@@ -14,13 +14,13 @@ from hypothesis import strategies as st
 import pipelines
 from pipelines.cli.label import label_here
 from pipelines.cli.train import read_dataset_options
-from pipelines.data.own.csv_adapter import annotated
-from pipelines.data.own.random_splits import update_annotations
-from pipelines.data.own.recordings import in_seconds, remove_gaps
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.labs.annotations import intervals
 from pipelines.labs.annotations.assumptions import Assumption, describe_assumptions
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.csv_adapter import annotated
+from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.labs.datasets.recordings import in_seconds, remove_gaps
 from pipelines.labs.events.annotated_recordings import _training_data
 from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.detections import Detections, Searched

@@ -10,8 +10,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from pipelines.data.own.recording_tracks import match_tracks
 from pipelines.io.errors import DatasetError
+from pipelines.labs.datasets.recording_tracks import match_tracks
 from pipelines.labs.inference.paths import video_paths
 from pipelines.labs.tracks.aligned_tracks import read_aligned_tracks
 from pipelines.labs.tracks.track_files import find_track_files

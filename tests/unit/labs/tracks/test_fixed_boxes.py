@@ -2,7 +2,7 @@
 
 import pytest
 
-from pipelines.data.own.recording_tracks import match_tracks
+from pipelines.labs.datasets.recording_tracks import match_tracks
 from pipelines.labs.tracks.track_reading import read_tracks
 
 FIRST_CAGE = "video,subject,left,top,right,bottom\nday1.mp4,a,0,0,160,120\n"

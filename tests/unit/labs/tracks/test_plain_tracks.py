@@ -5,10 +5,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pipelines.data.own.recording_tracks import tracks_digest
 from pipelines.io.errors import DatasetError
 from pipelines.io.file_identity import sampled_digest
 from pipelines.labs.annotations.frame_columns import LIKELIHOODS, SCORES
+from pipelines.labs.datasets.recording_tracks import tracks_digest
 from pipelines.labs.tracks.recording_times import recording_length
 from pipelines.labs.tracks.track_files import tracks_without_video
 from pipelines.labs.tracks.track_reading import read_tracks

@@ -7,9 +7,9 @@ import h5py
 import numpy as np
 import pytest
 
-from pipelines.data.own.csv_adapter import annotated
 from pipelines.io.errors import DatasetError
 from pipelines.labs.annotations.other_programs import why_not_read
+from pipelines.labs.datasets.csv_adapter import annotated
 from pipelines.labs.features.extract_steps import crops_of
 from pipelines.labs.features.step_features import read_step_features
 from pipelines.labs.features.step_settings import StepSettings, choose_step_settings

@@ -6,8 +6,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from pipelines.data.own.csv_adapter import annotated
 from pipelines.io.errors import DatasetError
+from pipelines.labs.datasets.csv_adapter import annotated
 from pipelines.labs.inference.paths import video_paths
 from pipelines.labs.tracks.track_files import find_track_files, tracks_without_video
 from pipelines.settings.datasets import CsvOptions

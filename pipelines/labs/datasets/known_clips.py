@@ -11,10 +11,10 @@ from pathlib import Path
 import msgspec
 
 from pipelines.data.manifest import video_id_of
-from pipelines.data.own.split_record import SplitRecord
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError, raise_machine_error
 from pipelines.io.file_identity import digest_of, sampled_digest, state_and_inode
+from pipelines.labs.datasets.split_record import SplitRecord
 from pipelines.video.frame_folders import fingerprint
 
 # Hashing a larger pool of unlabelled clips would delay the start of a run.

@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 from pipelines.data.catalog import list_videos
-from pipelines.data.own import manual_labels
-from pipelines.data.own.manual_labels import add_labels, write_label_table
-from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.errors import DatasetError
+from pipelines.labs.datasets import manual_labels
+from pipelines.labs.datasets.manual_labels import add_labels, write_label_table
+from pipelines.labs.datasets.random_splits import update_annotations
 from tests.unit.labs.annotations.test_annotation_table import add
 
 pytestmark = pytest.mark.portable
@@ -91,8 +91,8 @@ def test_what_is_saved_while_a_table_is_changed_stays(here, monkeypatch, work):
             table.write_text(text)
         usual(path, digest)
 
-    monkeypatch.setattr("pipelines.data.own.manual_labels.check_unedited", check)
-    monkeypatch.setattr("pipelines.data.own.random_splits.check_unedited", check)
+    monkeypatch.setattr("pipelines.labs.datasets.manual_labels.check_unedited", check)
+    monkeypatch.setattr("pipelines.labs.datasets.random_splits.check_unedited", check)
     work()
     update()
 

@@ -12,13 +12,6 @@ from pathlib import Path
 
 from pipelines.data.listing import Adapter, Entry, Listing, merge_entries, nameable_files, repeated
 from pipelines.data.manifest import ROLES, video_id_of
-from pipelines.data.own.recordings import (
-    SPLIT,
-    AnnotatedDataset,
-    Recording,
-    list_recordings,
-    read_annotated,
-)
 from pipelines.io.csv_rows import check_columns, read_table
 from pipelines.io.errors import DatasetError
 from pipelines.labs.annotations.annotation_table import (
@@ -29,6 +22,13 @@ from pipelines.labs.annotations.annotation_table import (
     read_annotations,
 )
 from pipelines.labs.annotations.columns import column_names
+from pipelines.labs.datasets.recordings import (
+    SPLIT,
+    AnnotatedDataset,
+    Recording,
+    list_recordings,
+    read_annotated,
+)
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import NamedFiles

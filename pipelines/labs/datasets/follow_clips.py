@@ -14,22 +14,6 @@ import msgspec
 
 from pipelines.data.listing import nameable_files
 from pipelines.data.manifest import video_id_of
-from pipelines.data.own import known_clips, moved_rows
-from pipelines.data.own.class_folders import clips_in_folders
-from pipelines.data.own.known_clips import (
-    ClipIndex,
-    Content,
-    Implied,
-    KnownClip,
-    KnownClips,
-    Pending,
-)
-from pipelines.data.own.moved_rows import MAX_LISTED_ENTRIES, Move
-from pipelines.data.own.reused_names import Verdict, has_cells, judge_rows
-from pipelines.data.own.scene_groups import named_group
-from pipelines.data.own.split_record import GONE, read_record, write_record
-from pipelines.data.own.table_backup import back_up, changes_entries
-from pipelines.data.own.user_table import check_user_table, write_corrected_copy
 from pipelines.io.atomic import check_unedited, write_bytes
 from pipelines.io.csv_rows import composed, csv_bytes
 from pipelines.io.errors import ConfigError, DatasetError, listed
@@ -40,6 +24,22 @@ from pipelines.labs.annotations.annotation_table import (
     is_user_written,
     read_annotations,
 )
+from pipelines.labs.datasets import known_clips, moved_rows
+from pipelines.labs.datasets.class_folders import clips_in_folders
+from pipelines.labs.datasets.known_clips import (
+    ClipIndex,
+    Content,
+    Implied,
+    KnownClip,
+    KnownClips,
+    Pending,
+)
+from pipelines.labs.datasets.moved_rows import MAX_LISTED_ENTRIES, Move
+from pipelines.labs.datasets.reused_names import Verdict, has_cells, judge_rows
+from pipelines.labs.datasets.scene_groups import named_group
+from pipelines.labs.datasets.split_record import GONE, read_record, write_record
+from pipelines.labs.datasets.table_backup import back_up, changes_entries
+from pipelines.labs.datasets.user_table import check_user_table, write_corrected_copy
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell, path_from
 

@@ -3,9 +3,9 @@
 from collections.abc import Mapping
 from pathlib import Path, PurePosixPath
 
-from pipelines.data.own import known_clips
 from pipelines.io.errors import listed
 from pipelines.labs.annotations.annotation_table import Rows, class_key, is_user_written
+from pipelines.labs.datasets import known_clips
 
 MAX_NAMED = 20
 

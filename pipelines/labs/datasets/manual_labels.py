@@ -7,11 +7,6 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.data.own.csv_adapter import table_path
-from pipelines.data.own.follow_clips import follow_clips, register_cells, register_clip
-from pipelines.data.own.misfiled_clips import register_given_labels
-from pipelines.data.own.split_record import read_record, write_record
-from pipelines.data.own.table_backup import back_up
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import Form, write_csv_rows
 from pipelines.io.errors import DatasetError, likely_typo, listed
@@ -25,6 +20,11 @@ from pipelines.labs.annotations.annotation_table import (
     one_spelling,
     read_annotations,
 )
+from pipelines.labs.datasets.csv_adapter import table_path
+from pipelines.labs.datasets.follow_clips import follow_clips, register_cells, register_clip
+from pipelines.labs.datasets.misfiled_clips import register_given_labels
+from pipelines.labs.datasets.split_record import read_record, write_record
+from pipelines.labs.datasets.table_backup import back_up
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell, path_from
 

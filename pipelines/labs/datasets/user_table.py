@@ -6,16 +6,16 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
-from pipelines.data.own import known_clips
-from pipelines.data.own.clip_columns import columns_in_use
-from pipelines.data.own.known_clips import ClipIndex, Implied, KnownClip
-from pipelines.data.own.moved_rows import MAX_LISTED_ENTRIES, describe_changed, manual_entries
-from pipelines.data.own.reused_names import judge_rows
 from pipelines.io.atomic import write_bytes
 from pipelines.io.csv_rows import csv_bytes
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.file_identity import digest_of
 from pipelines.labs.annotations.annotation_table import AnnotationTable, Rows
+from pipelines.labs.datasets import known_clips
+from pipelines.labs.datasets.clip_columns import columns_in_use
+from pipelines.labs.datasets.known_clips import ClipIndex, Implied, KnownClip
+from pipelines.labs.datasets.moved_rows import MAX_LISTED_ENTRIES, describe_changed, manual_entries
+from pipelines.labs.datasets.reused_names import judge_rows
 from pipelines.video.video_files import path_cell
 
 # A resolution, frame rate, codec or version in a file name, whose digits number no clip.

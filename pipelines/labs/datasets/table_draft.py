@@ -5,27 +5,27 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pipelines.data.own import split_record
-from pipelines.data.own.class_folders import (
-    recordings_of,
-)
-from pipelines.data.own.copied_clips import (
-    Copies,
-    draw_with_copies,
-    labelled_copies,
-)
-from pipelines.data.own.scene_groups import (
-    describe_groups,
-    infer_groups,
-    lack_groups,
-    named_group,
-    scene_of,
-)
 from pipelines.io.errors import DatasetError, listed
 from pipelines.labs.annotations.annotation_table import (
     ROLE,
     AnnotationTable,
     Rows,
+)
+from pipelines.labs.datasets import split_record
+from pipelines.labs.datasets.class_folders import (
+    recordings_of,
+)
+from pipelines.labs.datasets.copied_clips import (
+    Copies,
+    draw_with_copies,
+    labelled_copies,
+)
+from pipelines.labs.datasets.scene_groups import (
+    describe_groups,
+    infer_groups,
+    lack_groups,
+    named_group,
+    scene_of,
 )
 from pipelines.settings.datasets import CsvOptions
 

@@ -5,11 +5,11 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.data.own.copied_clips import draw_with_copies, labelled_copies
-from pipelines.data.own.known_clips import Implied
-from pipelines.data.own.scene_groups import infer_groups, named_group, scene_of
 from pipelines.io.errors import listed
 from pipelines.labs.annotations.annotation_table import Rows, class_key
+from pipelines.labs.datasets.copied_clips import draw_with_copies, labelled_copies
+from pipelines.labs.datasets.known_clips import Implied
+from pipelines.labs.datasets.scene_groups import infer_groups, named_group, scene_of
 from pipelines.settings.datasets import CsvOptions
 
 MAX_LISTED_ENTRIES = 50

@@ -16,33 +16,6 @@ from pathlib import Path
 import msgspec
 
 from pipelines.data.listing import nameable_files
-from pipelines.data.own import split_record
-from pipelines.data.own.class_folders import (
-    check_is_not_above,
-    clips_in_folders,
-    why_no_clips,
-)
-from pipelines.data.own.class_shortcuts import ClassKeys
-from pipelines.data.own.copied_clips import (
-    draw_with_copies,
-    follow_originals,
-)
-from pipelines.data.own.csv_adapter import named_splits
-from pipelines.data.own.recording_summary import annotations_beside_clips
-from pipelines.data.own.scene_groups import (
-    forget_inferred,
-)
-from pipelines.data.own.table_draft import (
-    Draft,
-    assign_all_roles,
-    assign_groups,
-    count_by_class,
-    describe_counts,
-    describe_missing,
-    describe_splits,
-    describe_untested,
-    extend_scenes,
-)
 from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS
 from pipelines.io.errors import DatasetError, listed, typo_warnings
 from pipelines.io.system import command_line
@@ -59,6 +32,33 @@ from pipelines.labs.annotations.annotation_table import (
     record_path,
 )
 from pipelines.labs.annotations.event_files import is_event_file
+from pipelines.labs.datasets import split_record
+from pipelines.labs.datasets.class_folders import (
+    check_is_not_above,
+    clips_in_folders,
+    why_no_clips,
+)
+from pipelines.labs.datasets.class_shortcuts import ClassKeys
+from pipelines.labs.datasets.copied_clips import (
+    draw_with_copies,
+    follow_originals,
+)
+from pipelines.labs.datasets.csv_adapter import named_splits
+from pipelines.labs.datasets.recording_summary import annotations_beside_clips
+from pipelines.labs.datasets.scene_groups import (
+    forget_inferred,
+)
+from pipelines.labs.datasets.table_draft import (
+    Draft,
+    assign_all_roles,
+    assign_groups,
+    count_by_class,
+    describe_counts,
+    describe_missing,
+    describe_splits,
+    describe_untested,
+    extend_scenes,
+)
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.settings.datasets import CsvOptions
 

@@ -4,10 +4,10 @@ import logging
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
-from pipelines.data.own.split_record import draw_roles
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import listed
 from pipelines.labs.annotations.annotation_table import ROLE, Rows
+from pipelines.labs.datasets.split_record import draw_roles
 from pipelines.settings.datasets import CsvOptions
 
 Copies = Sequence[Sequence[str]]  # sets of identical clips

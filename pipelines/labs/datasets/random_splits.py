@@ -11,36 +11,6 @@ from pathlib import Path
 from typing import Any
 
 from pipelines.data.catalog import explain_permission_error, options_of
-from pipelines.data.own import split_record
-from pipelines.data.own.clip_columns import (
-    animals,
-    animals_on_both_sides,
-    ask_about_labels,
-    folds_of,
-    question_on_times,
-)
-from pipelines.data.own.copied_clips import (
-    draw_with_copies,
-)
-from pipelines.data.own.csv_adapter import named_splits, table_path
-from pipelines.data.own.follow_clips import FollowedTable, follow_clips
-from pipelines.data.own.misfiled_clips import describe_misfiled
-from pipelines.data.own.recording_summary import remarks_on
-from pipelines.data.own.scene_groups import (
-    forget_inferred,
-)
-from pipelines.data.own.table_backup import back_up, changes_entries
-from pipelines.data.own.table_draft import (
-    Draft,
-    assign_all_roles,
-    assign_groups,
-    describe_missing,
-    describe_splits,
-    describe_ungrouped,
-    extend_scenes,
-)
-from pipelines.data.own.table_sync import TableSync
-from pipelines.data.own.user_table import check_user_table
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError
@@ -53,6 +23,36 @@ from pipelines.labs.annotations.annotation_table import (
     read_annotations,
     record_path,
 )
+from pipelines.labs.datasets import split_record
+from pipelines.labs.datasets.clip_columns import (
+    animals,
+    animals_on_both_sides,
+    ask_about_labels,
+    folds_of,
+    question_on_times,
+)
+from pipelines.labs.datasets.copied_clips import (
+    draw_with_copies,
+)
+from pipelines.labs.datasets.csv_adapter import named_splits, table_path
+from pipelines.labs.datasets.follow_clips import FollowedTable, follow_clips
+from pipelines.labs.datasets.misfiled_clips import describe_misfiled
+from pipelines.labs.datasets.recording_summary import remarks_on
+from pipelines.labs.datasets.scene_groups import (
+    forget_inferred,
+)
+from pipelines.labs.datasets.table_backup import back_up, changes_entries
+from pipelines.labs.datasets.table_draft import (
+    Draft,
+    assign_all_roles,
+    assign_groups,
+    describe_missing,
+    describe_splits,
+    describe_ungrouped,
+    extend_scenes,
+)
+from pipelines.labs.datasets.table_sync import TableSync
+from pipelines.labs.datasets.user_table import check_user_table
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell
 

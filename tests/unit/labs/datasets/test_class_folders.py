@@ -3,8 +3,8 @@ import shutil
 import pytest
 
 from pipelines.data.catalog import list_videos
-from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.errors import ConfigError, DatasetError
+from pipelines.labs.datasets.random_splits import update_annotations
 from tests.unit.labs.annotations.test_annotation_table import add
 
 

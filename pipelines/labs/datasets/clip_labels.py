@@ -7,13 +7,6 @@ from typing import NamedTuple
 import msgspec
 
 from pipelines.data.listing import nameable_files
-from pipelines.data.own.class_folders import level_of_classes, recordings_of, ungroup_test_folders
-from pipelines.data.own.clip_columns import animals, ask_about_labels, question_on_times
-from pipelines.data.own.csv_adapter import annotated_recordings, table_path
-from pipelines.data.own.follow_clips import FollowedTable
-from pipelines.data.own.table_draft import describe_missing
-from pipelines.data.own.table_sync import TableSync
-from pipelines.data.own.user_table import check_user_table
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import command_line
 from pipelines.labs.annotations.annotation_table import (
@@ -22,6 +15,17 @@ from pipelines.labs.annotations.annotation_table import (
     is_user_written,
     read_annotations,
 )
+from pipelines.labs.datasets.class_folders import (
+    level_of_classes,
+    recordings_of,
+    ungroup_test_folders,
+)
+from pipelines.labs.datasets.clip_columns import animals, ask_about_labels, question_on_times
+from pipelines.labs.datasets.csv_adapter import annotated_recordings, table_path
+from pipelines.labs.datasets.follow_clips import FollowedTable
+from pipelines.labs.datasets.table_draft import describe_missing
+from pipelines.labs.datasets.table_sync import TableSync
+from pipelines.labs.datasets.user_table import check_user_table
 from pipelines.settings.datasets import CsvOptions
 
 

@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.data.own.clip_labels import read_clip_labels
-from pipelines.data.own.known_clips import index_path
 from pipelines.io.errors import DatasetError
+from pipelines.labs.datasets.clip_labels import read_clip_labels
+from pipelines.labs.datasets.known_clips import index_path
 from pipelines.labs.labelling.labelled_clips import ClipFolder
 from pipelines.settings.datasets import CsvOptions
-from tests.unit.data.own.test_follow_clips import (  # noqa: F401 - fixtures
+from tests.unit.labs.datasets.test_follow_clips import (  # noqa: F401 - fixtures
     ROOT,
     TABLE,
     by_content,
@@ -20,7 +20,7 @@ from tests.unit.data.own.test_follow_clips import (  # noqa: F401 - fixtures
     swap,
     update,
 )
-from tests.unit.data.own.test_random_splits import edit, rows
+from tests.unit.labs.datasets.test_random_splits import edit, rows
 
 pytestmark = pytest.mark.usefixtures("clips")
 

@@ -5,13 +5,13 @@ from pathlib import Path
 import pytest
 
 from pipelines.data.catalog import remark_on_other_files
-from pipelines.data.own.csv_adapter import annotated_recordings
-from pipelines.data.own.random_splits import update_annotations
-from pipelines.data.own.recording_summary import write_summary
-from pipelines.data.own.recordings import Recording, check_testable, in_seconds
 from pipelines.io.csv_rows import read_table
 from pipelines.io.errors import DatasetError
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
+from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.labs.datasets.recording_summary import write_summary
+from pipelines.labs.datasets.recordings import Recording, check_testable, in_seconds
 from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.detections import Detections, Searched
 from pipelines.labs.events.event_exports import write_events

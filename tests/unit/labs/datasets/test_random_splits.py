@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 
 from pipelines.data.catalog import list_videos, split_names
-from pipelines.data.own import split_record
-from pipelines.data.own.manual_labels import add_labels
-from pipelines.data.own.random_splits import update_annotations
 from pipelines.io import csv_rows
 from pipelines.io.errors import ConfigError, DatasetError
+from pipelines.labs.datasets import split_record
+from pipelines.labs.datasets.manual_labels import add_labels
+from pipelines.labs.datasets.random_splits import update_annotations
 
 SPLITS = [f"split{number}" for number in range(1, 6)]
 

@@ -18,7 +18,6 @@ from msgspec.structs import replace
 
 from pipelines.data.listing import Entry, Listing, merge_entries, nameable_files
 from pipelines.data.manifest import video_id_of
-from pipelines.data.own.recording_tracks import Tracked, match_tracks
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.file_identity import TIME_RESOLUTION_SECONDS, file_key
 from pipelines.labs.annotations.annotation_table import class_key, is_generated
@@ -46,6 +45,7 @@ from pipelines.labs.annotations.observed_table import (
 from pipelines.labs.annotations.other_programs import Unread
 from pipelines.labs.annotations.study_steps import Selection
 from pipelines.labs.annotations.timed_events import NOTHING, Event
+from pipelines.labs.datasets.recording_tracks import Tracked, match_tracks
 from pipelines.labs.studies.annotation_files import USUAL_TABLE, is_answers_table, list_files
 from pipelines.labs.studies.precedence import collect_events
 from pipelines.labs.studies.study import StudySource, read_study

@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 
 from pipelines.data.catalog import list_videos
-from pipelines.data.own.random_splits import update_annotations
-from pipelines.data.own.scene_groups import scene_of
+from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.labs.datasets.scene_groups import scene_of
 from pipelines.labs.web_pages.findings import scope
 from pipelines.video.scenes import describe_scene, find_scenes
 from tests.films import write_film

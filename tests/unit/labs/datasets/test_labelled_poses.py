@@ -1,8 +1,8 @@
 import pytest
 
 import pipelines
-from pipelines.data.own.csv_adapter import annotated
-from pipelines.data.own.recordings import in_seconds
+from pipelines.labs.datasets.csv_adapter import annotated
+from pipelines.labs.datasets.recordings import in_seconds
 from pipelines.labs.inference.paths import video_paths
 from pipelines.labs.tracks.unused_files import why_no_recordings
 from pipelines.settings.datasets import CsvOptions

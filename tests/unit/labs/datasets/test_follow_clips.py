@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 
 from pipelines.data.catalog import list_videos
-from pipelines.data.own import follow_clips, known_clips, split_record
-from pipelines.data.own.manual_labels import set_label
-from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import DatasetError
+from pipelines.labs.datasets import follow_clips, known_clips, split_record
+from pipelines.labs.datasets.manual_labels import set_label
+from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.labelling.labelled_clips import ClipFolder
 from pipelines.labs.web_pages.findings import scope
-from tests.unit.data.own.test_random_splits import (
+from tests.unit.labs.datasets.test_random_splits import (
     SPLITS,
     add,
     assert_only_misfiled,
@@ -24,7 +24,7 @@ from tests.unit.data.own.test_random_splits import (
     rows,
     stanza,
 )
-from tests.unit.data.own.test_scene_groups import assert_follow, recordings
+from tests.unit.labs.datasets.test_scene_groups import assert_follow, recordings
 
 ROOT, POOL = Path("clips"), Path("others")
 TABLE = ROOT / "annotations.csv"
@@ -40,7 +40,7 @@ def in_project(tmp_path, monkeypatch):
 def clips(monkeypatch):
     """Text files, which need not be decoded."""
     monkeypatch.setattr("pipelines.video.identical_clips.identical_clips", lambda *_: [])
-    monkeypatch.setattr("pipelines.data.own.scene_groups.describe_scenes", lambda *_: {})
+    monkeypatch.setattr("pipelines.labs.datasets.scene_groups.describe_scenes", lambda *_: {})
     add(ROOT, *(f"{label}/{n}.mp4" for label in ("hug", "kick") for n in range(6)))
     add(POOL, "0.mp4", "1.mp4", "2.mp4")
 

@@ -4,8 +4,8 @@ from pathlib import Path
 import pytest
 
 from pipelines.data.manifest import Video
-from pipelines.data.own.csv_adapter import list_videos, split_names
 from pipelines.io.errors import DatasetError
+from pipelines.labs.datasets.csv_adapter import list_videos, split_names
 from pipelines.settings.datasets import CsvOptions
 
 OPTIONS = CsvOptions(root=".", num_shards=1, splits=["split1", "few1"])

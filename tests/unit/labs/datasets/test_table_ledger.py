@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.data.own.clip_labels import read_clip_labels
-from pipelines.data.own.known_clips import index_path
-from pipelines.data.own.manual_labels import add_labels, set_label
-from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.errors import DatasetError
+from pipelines.labs.datasets.clip_labels import read_clip_labels
+from pipelines.labs.datasets.known_clips import index_path
+from pipelines.labs.datasets.manual_labels import add_labels, set_label
+from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import describe_ignored_files
-from tests.unit.data.own.test_follow_clips import (  # noqa: F401 - fixtures
+from tests.unit.labs.datasets.test_follow_clips import (  # noqa: F401 - fixtures
     ROOT,
     SEEDS,
     TABLE,
@@ -26,8 +26,8 @@ from tests.unit.data.own.test_follow_clips import (  # noqa: F401 - fixtures
     swap,
     update,
 )
-from tests.unit.data.own.test_random_splits import edit, rows, stanza
-from tests.unit.data.own.test_user_table import copies, insert, shift
+from tests.unit.labs.datasets.test_random_splits import edit, rows, stanza
+from tests.unit.labs.datasets.test_user_table import copies, insert, shift
 
 pytestmark = pytest.mark.usefixtures("clips")
 

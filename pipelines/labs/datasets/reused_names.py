@@ -8,8 +8,8 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
 from typing import Literal, NamedTuple
 
-from pipelines.data.own.known_clips import KnownClip, KnownClips
 from pipelines.labs.annotations.annotation_table import Rows
+from pipelines.labs.datasets.known_clips import KnownClip, KnownClips
 
 # Whose cells a row has: those of the name's former clip, of its new clip, of both or of neither.
 Vote = Literal["former", "new", "both", "neither", "deleted"]

@@ -2,9 +2,9 @@
 
 import pytest
 
-from pipelines.data.own.random_splits import update_annotations
 from pipelines.io.csv_rows import read_table
 from pipelines.io.errors import DatasetError
+from pipelines.labs.datasets.random_splits import update_annotations
 
 STANZA = {"adapter": "csv", "root": "clips"}
 

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 import pytest
 
 from pipelines.data.catalog import list_videos, listing_digest
-from pipelines.data.own.random_splits import update_annotations
+from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.models import encoder_files
-from tests.unit.data.own.test_random_splits import add, rows, stanza
 from tests.unit.data.test_layouts import HAIR, hmdb51, listed, write
+from tests.unit.labs.datasets.test_random_splits import add, rows, stanza
 
 pytestmark = pytest.mark.portable
 

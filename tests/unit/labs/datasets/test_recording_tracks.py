@@ -1,10 +1,10 @@
 import msgspec
 import pytest
 
-from pipelines.data.own.csv_adapter import annotated
-from pipelines.data.own.recordings import Recording
 from pipelines.io.errors import DatasetError
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.datasets.csv_adapter import annotated
+from pipelines.labs.datasets.recordings import Recording
 from pipelines.settings.datasets import CsvOptions
 
 

@@ -6,8 +6,6 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.data.own.csv_adapter import annotated
-from pipelines.data.own.recordings import AnnotatedDataset, Recording, read_annotated
 from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS, write_csv_rows
 from pipelines.io.errors import listed, typo_warnings
 from pipelines.labs.annotations.assumptions import Assumption, describe_assumptions
@@ -15,6 +13,8 @@ from pipelines.labs.annotations.observation import StudyRecording
 from pipelines.labs.annotations.other_programs import UNNAMED
 from pipelines.labs.annotations.sheets import ending_of
 from pipelines.labs.annotations.timed_events import NOTHING
+from pipelines.labs.datasets.csv_adapter import annotated
+from pipelines.labs.datasets.recordings import AnnotatedDataset, Recording, read_annotated
 from pipelines.settings.datasets import CsvOptions
 
 

@@ -55,7 +55,8 @@ def curves(names):
     table = pd.DataFrame({"row": names, "measure": "top1", "mean": range(len(names)), "std": 1.0})
     points = {name: {name: 1.0} for name in names}
     definition = CurveDefinition(x=TITLE, measures=("top1",), curves=points)
-    return draw_table_curves(table.assign(published=5.0, status="measured"), definition, TITLE)
+    table = table.assign(method="mosi", backbone="tiny3d", published=5.0, status="measured")
+    return draw_table_curves(table, definition, TITLE)
 
 
 def claims(names):

@@ -70,6 +70,10 @@ def ask(*command: str) -> str | None:
 
 def shorten_pauses(workflow: Snakemake, settings: Snakemake) -> None:
     """Space the plugin's queries by its rate limit, since a run ends only after a pause."""
+    # At Ctrl-C, the plugin misses the jobs that wait for that limit. `Queue` cancels them instead,
+    # but neither the tasks of an array nor the jobs of another cluster.
+    if settings.array_jobs or any(is_elsewhere(rule.resources) for rule in workflow.rules):
+        return
     seconds, remote = settings.init_seconds_before_status_checks, workflow.remote_execution_settings
     # If Slurm forgets ended jobs within three pauses, the plugin must go on choosing `sacct`.
     retention = re.search(r"MinJobAge *= *(\d+)", ask("scontrol", "show", "config") or "")

@@ -39,7 +39,7 @@ INDIRECT = {
     "workflow.remote_execution_settings": "max_status_checks_per_second",
     "job": "shellcmd",
     "resource": "raw value",
-    "slurm": "init_seconds_before_status_checks no_requeue partition_config requeue",
+    "slurm": "array_jobs init_seconds_before_status_checks no_requeue partition_config requeue",
     "args": "config configfile directory rerun_triggers targets",
 }
 EVENT_FIELDS = {

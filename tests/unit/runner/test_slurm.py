@@ -277,13 +277,23 @@ def test_a_stopping_run_cancels_also_a_job_that_is_submitted_later(
 )
 def test_shorter_pauses_keep_the_time_between_queries(monkeypatch, seconds, config, pause, rate):
     monkeypatch.setattr(slurm, "ask", lambda *_: config)
-    settings = SimpleNamespace(init_seconds_before_status_checks=seconds)
+
+    assert pause_and_rate(seconds) == (pause, rate)
+
+
+@pytest.mark.parametrize("options", [{"array_jobs": "all"}, {"resources": {"clusters": "other"}}])
+def test_jobs_that_only_the_plugin_cancels_keep_its_pauses(monkeypatch, options):
+    monkeypatch.setattr(slurm, "ask", lambda *_: "MinJobAge = 300 sec")
+
+    assert pause_and_rate(40, **options) == (40, 10)
+
+
+def pause_and_rate(seconds, array_jobs=None, resources=None):
+    settings = SimpleNamespace(init_seconds_before_status_checks=seconds, array_jobs=array_jobs)
     remote = SimpleNamespace(max_status_checks_per_second=10)
-
-    slurm.shorten_pauses(SimpleNamespace(remote_execution_settings=remote), settings)
-
-    assert settings.init_seconds_before_status_checks == pause
-    assert remote.max_status_checks_per_second == rate
+    rules = [SimpleNamespace(resources=resources or {})]
+    slurm.shorten_pauses(SimpleNamespace(remote_execution_settings=remote, rules=rules), settings)
+    return settings.init_seconds_before_status_checks, remote.max_status_checks_per_second
 
 
 def test_the_advice_on_a_group_names_its_rules(watch, caplog):

@@ -251,6 +251,16 @@ def test_lsf_gets_no_request_for_a_gpu_per_core(site, program, answer, gpus, mem
     assert f"mem={memory}MB" in site.request()
 
 
+@pytest.mark.parametrize("name", ["sge", "lsf"])
+@pytest.mark.parametrize(("limit", "per_core"), [(None, 2001), (8004, 2001), (8001, 2000)])
+def test_memory_per_core_is_not_rounded_above_the_cap(site, monkeypatch, limit, per_core):
+    install(site.programs, "bparams", "echo RESOURCE_RESERVE_PER_TASK = Y")
+    monkeypatch.setenv("PIPELINE_SCHEDULER_MAX_MEMORY_MB", str(limit))
+    site.submit(mem_mb=8001)
+
+    assert f"={per_core}M" in site.request()
+
+
 @pytest.mark.parametrize("name", ["sge"])
 @pytest.mark.parametrize("consumable", ["YES", "JOB"])
 def test_a_grid_engine_that_counts_gpus_per_core_gets_a_warning(site, consumable):

@@ -43,6 +43,15 @@ print_cache_variables() {
     done
 }
 
+# Rounded up, unless the cores would then exceed max_memory_mb together.
+memory_mb_per_core() {
+    per_core=$(((memory_mb + cores - 1) / cores)) limit=${PIPELINE_SCHEDULER_MAX_MEMORY_MB:-None}
+    if [ "$limit" != None ] && [ $((per_core * cores)) -gt "$limit" ]; then
+        per_core=$((memory_mb / cores))
+    fi
+    echo $per_core
+}
+
 submit_job() {
     name=motion.$1 cores=$2 memory_mb=$3 minutes=$4 gpus=$5
     queue=$PIPELINE_SCHEDULER_QUEUE project=$PIPELINE_SCHEDULER_PROJECT

@@ -6,7 +6,7 @@ submit() {
     # Memory and GPUs count per core with RESOURCE_RESERVE_PER_TASK=Y, and GPUs also by lsb.resources.
     reserved_mb=$memory_mb num_gpus=$gpus
     if bparams -a 2> /dev/null | grep -Eiq 'RESOURCE_RESERVE_PER_(TASK|SLOT) *= *Y'; then
-        reserved_mb=$(((memory_mb + cores - 1) / cores)) num_gpus=$gpus/host
+        reserved_mb=$(memory_mb_per_core) num_gpus=$gpus/host
     elif [ "$gpus" != 0 ] && bresources -s 2> /dev/null | grep -Eq 'ngpus_physical.*PER_(TASK|SLOT)'; then
         num_gpus=$gpus/host
     fi

@@ -10,7 +10,7 @@ counts_gpus_per_core() {
 
 submit() {
     # Memory counts per core. The default is not h_vmem, which limits the address space that CUDA needs.
-    resources=h_rt=$((60 * minutes)),$PIPELINE_SCHEDULER_MEMORY_RESOURCE=$(((memory_mb + cores - 1) / cores))M
+    resources=h_rt=$((60 * minutes)),$PIPELINE_SCHEDULER_MEMORY_RESOURCE=$(memory_mb_per_core)M
     [ "$gpus" = 0 ] || resources=$resources,$PIPELINE_SCHEDULER_GPU_RESOURCE=$gpus
     [ "$cores" = 1 ] || set -- -pe "$PIPELINE_SCHEDULER_PARALLEL_ENVIRONMENT" "$cores" "$@"
     if [ "$gpus" != 0 ] && [ "$cores" != 1 ] && counts_gpus_per_core; then

@@ -15,15 +15,20 @@ import pytest
 
 from pipelines.io.command import read_arguments
 from pipelines.io.errors import ContractError
+from pipelines.settings.sections import leaves
 from tests.architecture.test_rules import RULES
 from tests.releases.make_project import write_encoder
 from tests.workflow.workspace import REPOSITORY
 
-# Differences from the last release that are intended, as (rule, field of `Job`): reason. The field
-# "outputs" allows new or missing jobs. Empty this at each release.
+# Differences from the last release that are intended, as (rule, field of `Job` or key of its
+# settings): reason. The field "outputs" allows new or missing jobs. Empty this at each release.
+TRACKING_RULES = "draw_motion", "encode_fisher", "sample_descriptors", "track_trajectories"
 INTENDED = {
     ("draw_motion", "inputs"): "0.14 passed every shard",
     ("draw_motion", "command"): "0.14 passed every shard",
+    ("draw_table_curves", "version"): "it names a user's own backbone",
+    ("fit_encoder", "settings.pca.include_hog"): "a new setting",
+    **{(rule, "settings.tracks.camera_model"): "a new setting" for rule in TRACKING_RULES},
 }
 
 TARGETS = """
@@ -166,6 +171,14 @@ def last_release(tmp_path_factory):
     return folder
 
 
+def compared_values(job):
+    """Return a job's fields and settings, without its settings file, whose name is their hash."""
+    fields = job._asdict()
+    for name in ("inputs", "command"):
+        fields[name] = [re.sub(r"^scratch/.*\.json$", "SETTINGS", word) for word in fields[name]]
+    return dict(leaves(fields.pop("settings"))) | fields
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("num_shards", [1, 3])
 def test_jobs_are_those_of_the_last_release(workspace, make_video, last_release, num_shards):
@@ -182,7 +195,8 @@ def test_jobs_are_those_of_the_last_release(workspace, make_video, last_release,
         if not before or not now:
             differences[(before or now).rule, "outputs"] = outputs
             continue
-        for field, released_value, value in zip(Job._fields, before, now, strict=True):
-            if released_value != value:
-                differences[now.rule, field] = released_value, value
+        released_values, values = compared_values(before), compared_values(now)
+        for key in released_values.keys() | values.keys():
+            if released_values.get(key) != values.get(key):
+                differences[now.rule, key] = released_values.get(key), values.get(key)
     assert {key: values for key, values in differences.items() if key not in INTENDED} == {}

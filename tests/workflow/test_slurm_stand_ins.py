@@ -226,19 +226,19 @@ def test_a_limit_that_cuts_the_loaders_cores_gets_a_warning(submit):
 @pytest.mark.parametrize(
     ("limit", "options", "minutes", "named"),
     [
-        ("9-00:00:00", [], 3516, []),
+        ("9-00:00:00", [], 3504, []),
         ("2-00:00:00", [], 2880, []),
         ("1-06:00:00", [], 1800, ["longer partition: long"]),
         ("1-00:00:00", [], None, ["long", "num_shards=3", "max_height_px", *ONE_DAY]),
-        ("1-00:00:00", ["--set-resources", *ONE_DAY], 1440, ["runtime=3516"]),
+        ("1-00:00:00", ["--set-resources", *ONE_DAY], 1440, ["runtime=3504"]),
     ],
 )
 def test_a_job_that_cannot_resume_gets_its_time_or_a_remedy(
     workspace, slurm, limit, options, minutes, named
 ):
     slurm(partitions=[f"main*|up|{limit}|8|256000|(null)", "long|up|infinite|8|256000|(null)"])
-    # As many pixels as 500 clips of 10 s at 720p, which take 29 hours. They are never generated.
-    videos = {"num_train_per_class": 1, "num_test_per_class": 1, "num_unlabelled": 482}
+    # As many pixels as 1,000 clips of 10 s at 720p, which take 29 hours. They are never generated.
+    videos = {"num_train_per_class": 1, "num_test_per_class": 1, "num_unlabelled": 982}
     videos |= {"num_frames": 300, "height": 720, "width": 1280}
     work = workspace(datasets={"demo": {"num_shards": 1, "demo_videos": videos}})
     work = replace(work, variables={"LOGIN_CORES": "2"})

@@ -78,9 +78,15 @@ def _is_intended(plan: Plan, ignored: IgnoredEdit) -> bool:
     """Return whether one of our own files relies on being overridden.
 
     The profile 8_gpus sets MoSI's batch size in `paper`: a small preset keeps its own, and a row of
-    the model zoo halves it.
+    the model zoo halves it. The probes of the example table mosi_motion replace the example's
+    settings for fine-tuning.
     """
     file, cause = Path(plan.file_of(ignored.edit)).resolve(), ignored.cause
     if file.is_relative_to(project_folder() / "workflow/profiles"):
         return cause.is_scaled or cause.source.startswith("workflow/presets/")
-    return cause.is_scaled and file.is_relative_to(project_folder() / "docs/examples")
+    examples = project_folder() / "docs/examples"
+    if not file.is_relative_to(examples):
+        return False
+    # The manual has the user copy these tables into the working folder.
+    example_tables = {f"tables/{path.name}" for path in (examples / "tables").iterdir()}
+    return cause.is_scaled or plan.file_of(cause) in example_tables

@@ -1,6 +1,7 @@
 """Whose value a row gets, and what the user is told. test_edits.py sweeps all settings."""
 
 import re
+import shutil
 from pathlib import Path
 
 import pytest
@@ -170,6 +171,21 @@ def test_our_profiles_and_examples_get_no_notice(target):
 
     assert settings.compute["num_processes"] == 8
     assert describe_ignored_edits(plan) == []
+
+
+@pytest.mark.slow
+def test_an_example_table_overrides_its_example_without_a_notice():
+    shutil.copytree(ROOT / "docs/examples/tables", "tables")
+    example = ROOT / "docs/examples/mosi_motion.yaml"
+
+    def notices(*options):
+        config = configuration_for(["--configfile", str(example), *options])
+        settings = read_settings(config.values, ROOT / "workflow")
+        plan = Plan(settings, ROOT / "workflow/tables", files_by_key=config.files_by_key)
+        return planned(plan, "mosi_motion/mosi_linear")[1]
+
+    assert not notices()
+    assert f"{RATE}=0.5" in notices("--config", f"set={RATE}=0.5")
 
 
 @pytest.mark.slow

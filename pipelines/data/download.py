@@ -12,16 +12,23 @@ import re
 import shutil
 import tempfile
 import urllib.parse
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext, suppress
+from itertools import chain
 from pathlib import Path
 from typing import TypeVar
 
-from pipelines.data import catalog
-from pipelines.data.download_sources import FINISHED, STATE, UNFINISHED, RemoteFile, Source
-from pipelines.data.kinetics import ROLE_OF_PART
-from pipelines.data.listing import Adapter, Listing
+from pipelines.data import catalog, kinetics
+from pipelines.data.download_sources import (
+    FINISHED,
+    STATE,
+    UNFINISHED,
+    RemoteFile,
+    Source,
+    unfinished_marker,
+)
+from pipelines.data.listing import Adapter, nameable
 from pipelines.io import archives
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError, DatasetError, MachineError, PipelineError, listed
@@ -39,7 +46,7 @@ from pipelines.io.progress import Progress
 from pipelines.settings.datasets import DatasetOptions
 from pipelines.settings.values import MAX_SKIPPED_FRACTION
 from pipelines.video.probed_files import are_too_many
-from pipelines.video.video_files import find_video_files
+from pipelines.video.video_files import VideoFile, find_video_files
 
 T = TypeVar("T")
 
@@ -70,11 +77,7 @@ def download(
     _try_each(lambda archive: _unpack_brought(archive, source, root, command), brought)
     try:
         if not (_has_brought(root) and _complete_brought(source, root, command, is_dry)):
-            needless = _needless(source, root, command, is_dry)
-            files = [file for file in source.files if file not in needless]
-            for urls in source.archive_lists:
-                files += [] if urls in needless else _read_list(urls)[:num_archives]
-            _download_files(source, files, root, command, is_dry)
+            _download_missing(source, root, command, num_archives, is_dry)
             if source.is_part and not is_dry:
                 _annotate_part(root)
     except DownloadError as error:
@@ -105,53 +108,88 @@ def _try_each(install: Callable[[T], None], archives_to_install: Iterable[T]) ->
         raise errors[0]
 
 
-def _needless(source: Source, root: Path, command: str, is_dry: bool) -> list[RemoteFile]:
-    """Return the archives and archive lists whose videos the user has put into `root`.
+def _download_missing(
+    source: Source, root: Path, command: str, num_archives: int | None, is_dry: bool
+) -> None:
+    archives_of = {urls: _read_list(urls)[:num_archives] for urls in source.archive_lists}
+    files = [*source.files, *chain(*archives_of.values())]
+    if not (missing := _missing(source, files, root)):
+        log.info("Nothing to download. To get deleted videos again, delete the %s folders.", STATE)
+        return
+    needless: Collection[RemoteFile] = ()
+    present = nameable(find_video_files(root, with_frames=True))[0] if root.is_dir() else []
+    if present and not source.archive_lists:
+        needless = _needless(source, missing, root, command, is_dry)
+    elif present and not source.is_part:
+        needless = _needless_of_kinetics(archives_of, missing, present, root)
+    _download_files(source, [file for file in files if file not in needless], root, command, is_dry)
+
+
+def _needless(
+    source: Source, missing: Sequence[RemoteFile], root: Path, command: str, is_dry: bool
+) -> Sequence[RemoteFile]:
+    """Return the `missing` files of UCF101 or HMDB51 if `root` has all annotated videos.
 
     Only the annotations can tell, so this downloads them first.
     """
-    annotations = [file for file in source.files if not file.has_videos]
-    if source.is_part or not annotations:
-        return []
-    videos = [file for file in (*source.files, *source.archive_lists) if file.has_videos]
-    # Where we have unpacked archives, their records tell what is missing.
-    recorded = {file.folder for file in videos if any((root / file.folder / STATE).glob("*.done"))}
-    present = find_video_files(root, with_frames=True) if root.is_dir() else ()
-    folders = {video.path.partition("/")[0] for video in present} - recorded
-    if not folders:
-        return []
-    if _missing(source, annotations, root):
+    if annotations := [file for file in missing if not file.has_videos]:
+        was_unfinished = (marker := root / STATE / UNFINISHED).exists()
         _download_files(source, annotations, root, command, is_dry)
         if is_dry:
-            log.info("The videos in %s would be compared with these annotations.", root)
-            return [*annotations, *videos]
+            log.info("The videos would then be downloaded too, unless %s has them all.", root)
+            return missing
+        if not was_unfinished:  # The user's videos stay usable if the rest is refused.
+            marker.unlink()
     adapter, options = _adapter(source, root)
     try:
         listing = adapter.list_videos(root, options)
     except DatasetError as error:
         log.warning("The videos in %s can't be checked, so all are downloaded: %s", root, error)
         return []
-    if not source.archive_lists:
-        return videos if _share_missing(listing, root) == 0 else []
-    # CVDF itself lacks some annotated videos. No table lists its replacements.
-    return [file for file in source.files if file.has_videos and file.folder in folders] + [
-        urls
-        for urls in source.archive_lists
-        if urls.folder not in recorded
-        and _share_missing(listing, root, urls.folder) <= MAX_SKIPPED_FRACTION
-    ]
+    num_lacking = sum(problem.is_harmful for problem in listing.problems)
+    _log_lack(root, num_lacking, num_lacking + len(listing.videos))
+    return missing if listing.videos and not num_lacking else []
 
 
-def _share_missing(listing: Listing, root: Path, part: str = "") -> float:
-    """Log and return the share of annotated videos without a file; `part` is one of Kinetics."""
-    missing_ids = {problem.video_id for problem in listing.problems if problem.kind == "missing"}
-    annotated = [*listing.videos, *listing.omitted]
-    if part:
-        annotated = [video for video in annotated if ROLE_OF_PART[part] in video.roles.values()]
-    num_missing = sum(video.video_id in missing_ids for video in annotated)
-    name = f"{part} videos".strip()
-    log.info(f"{root} lacks {num_missing:,} of the {len(annotated):,} annotated {name}.")
-    return num_missing / len(annotated) if annotated else 1.0
+def _needless_of_kinetics(
+    archives_of: Mapping[RemoteFile, Sequence[RemoteFile]],
+    missing: Sequence[RemoteFile],
+    present: Sequence[VideoFile],
+    root: Path,
+) -> set[RemoteFile]:
+    """Return the `missing` archives of the parts that `root` has, unless the user has saved them.
+
+    This writes nothing into `root`: tables would break a subset in class folders.
+    """
+    # No table lists the replacements, so any video in their folder stands for all.
+    folders = {video.path.partition("/")[0] for video in present}
+    folders -= {urls.folder for urls in archives_of}
+    for urls, files in archives_of.items():
+        num_done = sum(_is_done(file, root) for file in files)
+        is_resumed = num_done and unfinished_marker(root / urls.folder)
+        if num_done < len(files) and not is_resumed and _has_part(urls, present, root):
+            folders.add(urls.folder)
+    videos = (file for file in missing if file.has_videos and file.folder in folders)
+    return {file for file in videos if not _saved_path(file, root).is_file()}
+
+
+def _has_part(urls: RemoteFile, present: Sequence[VideoFile], root: Path) -> bool:
+    """Compare the videos with the publisher's table of an archive list. CVDF lacks some too."""
+    with tempfile.TemporaryDirectory() as folder:
+        fetch(urllib.parse.urljoin(urls.url, urls.table), table := Path(folder, "table.csv"))
+        num_lacking, total = kinetics.count_lacking(table, [video.path for video in present])
+    _log_lack(root, num_lacking, total, f" of {Path(urls.table).name}")
+    is_enough = num_lacking <= MAX_SKIPPED_FRACTION * total
+    if is_enough and num_lacking:
+        log.warning(
+            "These are not downloaded, since CVDF lacks some too. To add videos, save archives of "
+            f"{urls.url} in {root / urls.folder}, and run the same command again."
+        )
+    return is_enough
+
+
+def _log_lack(root: Path, num_lacking: int, total: int, of_table: str = "") -> None:
+    log.info(f"{root} lacks {num_lacking:,} of the {total:,} annotated videos{of_table}.")
 
 
 def _mirror_advice(source: Source, root: Path) -> str:
@@ -248,7 +286,6 @@ def _download_files(
 ) -> None:
     missing = _missing(source, files, root)
     if not missing:
-        log.info("Nothing to download. To get deleted videos again, delete the %s folders.", STATE)
         return
     _check_rar_program(source, missing, root)
     missing = _with_sizes(missing, root, is_dry)

@@ -26,6 +26,7 @@ class RemoteFile(NamedTuple):
     checksum: str = ""  # "sha256:..." or "md5:..."; "" if none is published
     size_bytes: int | None = None
     has_videos: bool = True  # False for annotations
+    table: str = ""  # of an archive list: the URL of its videos' annotations, relative to `url`
 
 
 class Source(NamedTuple):
@@ -47,11 +48,16 @@ _CVDF_PAGE = "https://github.com/cvdfoundation/kinetics-dataset"
 
 
 def _archives(size: int, part: str, folder: str) -> RemoteFile:
-    return RemoteFile(f"{_CVDF}/{size}/{part}/k{size}_{part}_path.txt", folder)
+    url = f"{_CVDF}/{size}/{part}/k{size}_{part}_path.txt"
+    return RemoteFile(url, folder, table=f"../annotations/{_table(size, part)}")
 
 
-def _annotations(size: int, *names: str) -> tuple[RemoteFile, ...]:
-    urls = (f"{_CVDF}/{size}/annotations/{name}" for name in names)
+def _table(size: int, part: str) -> str:
+    return f"{part}.txt" if size == 600 else f"{part}.csv"
+
+
+def _annotations(size: int, *parts: str) -> tuple[RemoteFile, ...]:
+    urls = (f"{_CVDF}/{size}/annotations/{_table(size, part)}" for part in parts)
     return tuple(RemoteFile(url, "annotations", has_videos=False) for url in urls)
 
 
@@ -102,7 +108,7 @@ SOURCES = {
         "kinetics",
         "data/kinetics400",
         _CVDF_PAGE,
-        (*_annotations(400, "train.csv", "val.csv"), _REPLACEMENTS),
+        (*_annotations(400, "train", "val"), _REPLACEMENTS),
         (_archives(400, "train", "train"), _archives(400, "val", "val")),
     ),
     "kinetics400_val": Source(
@@ -113,7 +119,7 @@ SOURCES = {
         "data/kinetics400_part",
         _CVDF_PAGE,
         # The full training table, later filtered to the downloaded videos as annotations/train.csv.
-        (_annotations(400, "train.csv")[0]._replace(folder="annotations/complete"), _REPLACEMENTS),
+        (_annotations(400, "train")[0]._replace(folder="annotations/complete"), _REPLACEMENTS),
         (_archives(400, "train", "train"),),
         is_part=True,
     ),
@@ -121,7 +127,7 @@ SOURCES = {
         "kinetics",
         "data/kinetics600",
         _CVDF_PAGE,
-        _annotations(600, "train.txt", "val.txt"),
+        _annotations(600, "train", "val"),
         (_archives(600, "train", "train"), _archives(600, "val", "val")),
     ),
 }

@@ -119,6 +119,21 @@ def describe_unlisted(dataset: listing.Listing) -> str:
     )
 
 
+def count_lacking(table: Path, paths: Sequence[str]) -> tuple[int, int]:
+    """Return how many of a table's videos are not among `paths`, and how many it has.
+
+    A file in the folder of another class doesn't count.
+    """
+    plain, rows = cache(plain_spelling), read_table(table, COLUMNS).rows
+    labels = {row.values["youtube_id"]: plain(row.values["label"]) for row in rows}
+    classes, present = {*labels.values()}, set()
+    for path in paths:
+        youtube_id, folder = video_stem(path)[:11], plain(Path(path).parent.name)
+        if folder not in classes or folder == labels.get(youtube_id):
+            present.add(youtube_id)
+    return len(labels.keys() - present), len(labels)
+
+
 def _text_files(root: Path) -> list[Path]:
     """Return the tables and lists that are named after a part, in `root` and its subfolders."""
     folders = [root, *root.glob("[!.]*/"), *root.glob("annotations/[!.]*/")]

@@ -143,7 +143,7 @@ def rarred(files):
 @pytest.fixture
 def ucf101(server):
     clip = "HandstandPushups/v_HandStandPushups_g0{}_c01.avi"
-    lists = {"classInd.txt": "1 HandstandPushups\r\n"}
+    lists = {"classInd.txt": "1 HandstandPushups\r\n2 Biking\r\n"}
     for split in "123":
         lists[f"trainlist0{split}.txt"] = f"{clip.format(8)} 1\r\n"
         lists[f"testlist0{split}.txt"] = f"{clip.format(1)}\r\n"
@@ -392,13 +392,105 @@ def test_unpacked_videos_are_downloaded_only_if_one_is_missing(ucf101, groups, e
     ],
 )
 def test_an_unpacked_kinetics_gets_the_parts_that_it_lacks(kinetics, present, expected):
-    names = (f"{path}{path[-1] * 10}_000001_000011.mp4" for path in present.split())
-    bring("data/kinetics400", dict.fromkeys(names, CONTENT))
+    bring("data/kinetics400", clips(*present.split()))
 
     motion("kinetics400")
 
     assert "".join(name.removeprefix("part ")[0] for name in fetched(kinetics)) == expected
     assert len(listing("kinetics400").videos) == 4
+
+
+def clips(*paths):
+    """Return the files of Kinetics for paths such as train/a."""
+    return {f"{path}{path[-1] * 10}_000001_000011.mp4": CONTENT for path in paths}
+
+
+def test_a_refused_download_leaves_a_subset_of_kinetics_as_it_was(kinetics, monkeypatch):
+    bring("data/kinetics400", clips("train/abseiling/a", "val/abseiling/v"))
+    before, usage = sorted(Path().rglob("*")), shutil.disk_usage(".")._replace(free=5000)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+
+    with pytest.raises(MachineError):
+        motion("kinetics400")
+
+    assert sorted(Path().rglob("*")) == before
+    assert len(listing("kinetics400").videos) == 2
+
+
+def test_a_refused_download_does_not_block_a_subset_of_ucf101(ucf101, monkeypatch):
+    bring("data/ucf101", {"UCF-101/HandstandPushups/v_HandStandPushups_g01_c01.avi": CONTENT})
+    usage = shutil.disk_usage(".")._replace(free=15000)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+
+    with pytest.raises(MachineError):
+        motion("ucf101")
+
+    subset = catalog.list_videos("mine", {"adapter": "folder", "root": "data/ucf101/UCF-101"})
+    assert len(subset.videos) == 1
+
+
+@pytest.fixture
+def nearly_complete(kinetics, monkeypatch):
+    """A Kinetics that lacks the videos b and c, which are few enough to be tolerated."""
+    monkeypatch.setattr(download, "MAX_SKIPPED_FRACTION", 0.7)
+    bring("data/kinetics400", clips("train/a", "val/v", "replacement/a"))
+    motion("kinetics400")
+    return kinetics
+
+
+def test_a_saved_archive_fills_a_small_gap_in_kinetics(nearly_complete):
+    archive = nearly_complete.files["/kinetics/400/train/part b.tar.gz"]
+    bring("data/kinetics400", {"train/part b.tar.gz": archive})
+
+    motion("kinetics400")
+    motion("kinetics400")
+
+    assert (len(listing("kinetics400").videos), fetched(nearly_complete)) == (3, [])
+
+
+def test_an_interrupted_download_is_completed_however_little_it_lacks(kinetics, monkeypatch):
+    monkeypatch.setattr(download, "MAX_SKIPPED_FRACTION", 0.7)
+    archive = kinetics.files.pop(path := "/kinetics/400/train/part c.tar.gz")
+    with pytest.raises(fetching.DownloadError):
+        motion("kinetics400")
+
+    kinetics.files[path] = archive
+    motion("kinetics400")
+
+    assert len(listing("kinetics400").videos) == 4
+
+
+@pytest.mark.parametrize("name", ["kinetics400", "ucf101"])
+def test_a_dry_run_does_not_deny_that_videos_are_missing(nearly_complete, ucf101, caplog, name):
+    bring("data/ucf101", {"v_HandStandPushups_g01_c01.avi": CONTENT})
+    caplog.clear()
+
+    with caplog.at_level("INFO"):
+        motion(name, "--dry-run")
+
+    assert "Nothing to download" not in caplog.text
+    assert ("lacks 2 of the 3" if name == "kinetics400" else "downloaded too") in caplog.text
+
+
+@pytest.mark.parametrize(("present", "expected"), [("v", []), ("w", ["part v.tar.gz"])])
+def test_validation_videos_that_are_there_are_not_downloaded(kinetics, present, expected):
+    bring("data/kinetics400/val", clips(present))
+
+    motion("kinetics400_val")
+
+    assert fetched(kinetics) == expected
+
+
+def test_videos_in_the_folder_of_another_class_count_as_missing(ucf101, kinetics):
+    names = (f"UCF-101/Biking/v_HandStandPushups_g0{group}_c01.avi" for group in (1, 8))
+    bring("data/ucf101", dict.fromkeys(names, CONTENT))
+    kinetics.files["/kinetics/400/annotations/val.csv"] += b"\nyoga,wwwwwwwwwww,1,11,val,0"
+    bring("data/kinetics400/val", clips("yoga/v", "yoga/w"))
+
+    motion("ucf101")
+    motion("kinetics400_val")
+
+    assert fetched(kinetics) == ["UCF101_videos.zip", "part v.tar.gz"]
 
 
 @pytest.mark.parametrize("fault", ["truncated", "gone", "saved and truncated"])

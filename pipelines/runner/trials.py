@@ -84,10 +84,8 @@ def choose_device(
     environment (`is_here`), each checks its device when it starts.
     """
     device = compute["device"]
-    stages = (job.stage for job in jobs if "stage" in job.wildcards)
-    recipes = [stage.settings["recipe"] for stage in stages if "recipe" in stage.settings]
-    precisions = sorted({"float32", *(recipe["precision"] for recipe in recipes)})
-    half = [precision for precision in precisions if precision != "float32"]
+    precisions = _training_precisions(jobs)
+    half = sorted(precisions - {"float32"})
     if half and device == "cpu":
         raise ConfigError(
             f"precision {half[0]} needs a GPU, but compute.device is cpu. For a CPU, add --config "
@@ -98,19 +96,32 @@ def choose_device(
     # Without a visible GPU, `auto` may still find one, as on WSL or a Mac.
     if not (is_here and has_gpu_job and (is_needed or gpu_slots.visible_gpus())):
         return device
-    # The check must not wait for a GPU that another run holds.
-    variables = {name: value for name, value in environment.items() if name != gpu_slots.VARIABLE}
-    arguments = {"precisions": precisions, "num_gpus": compute["num_processes"] if recipes else 1}
-    exit_code, output = _run("pipelines.models.check_device", arguments, variables)
-    if not exit_code:
+    num_gpus = compute["num_processes"] if precisions else 1
+    reason = _why_gpus_fail(num_gpus, precisions, environment)
+    if not reason:
         return "cuda"
-    reason = output or f"PyTorch ended with exit code {exit_code} when it tried the GPU"
     if half:
         reason += f"\n`precision: {half[0]}` needs a GPU, so also set that key to float32."
     if is_needed:
         raise ConfigError(f"{reason}\nNo job has started.")
     log.warning("This run uses the CPU: %s", reason)
     return "cpu"
+
+
+def _training_precisions(jobs: Iterable[Job]) -> set[str]:
+    stages = (job.stage for job in jobs if "stage" in job.wildcards)
+    return {stage.settings["recipe"]["precision"] for stage in stages if "recipe" in stage.settings}
+
+
+def _why_gpus_fail(num_gpus: int, precisions: set[str], environment: Mapping[str, str]) -> str:
+    """Try the GPUs in float32 and in `precisions`; return "" if they work."""
+    # The check must not wait for a GPU that another run holds.
+    variables = {name: value for name, value in environment.items() if name != gpu_slots.VARIABLE}
+    arguments = {"precisions": sorted({"float32", *precisions}), "num_gpus": num_gpus}
+    exit_code, output = _run("pipelines.models.check_device", arguments, variables)
+    if not exit_code:
+        return ""
+    return output or f"PyTorch ended with exit code {exit_code} when it tried the GPU"
 
 
 def _run(command: str, arguments: Section, environment: Mapping[str, str]) -> tuple[int, str]:

@@ -82,11 +82,18 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
         raise RuleException(f"{COMMAND_FAILED} {exit_code}", rule=rule)
 
 
-def _device_variables(variables: Mapping[str, str], resources: Mapping[str, Any]) -> dict[str, str]:
-    device = variables.get("PIPELINE_DEVICE", "auto")
+def hiding_gpus(device: str) -> dict[str, str]:
+    """Return the variables that keep the processes of a run on the CPU from the GPUs."""
     # onnxruntime's provider may need the GPU, whatever PyTorch's device is.
     if device == "cpu" and not os.environ.get(PROVIDER_VARIABLE):
         return {"CUDA_VISIBLE_DEVICES": "-1"}
+    return {}
+
+
+def _device_variables(variables: Mapping[str, str], resources: Mapping[str, Any]) -> dict[str, str]:
+    device = variables.get("PIPELINE_DEVICE", "auto")
+    if device == "cpu":
+        return hiding_gpus(device)
     if (CLUSTER_JOB in variables or "SLURM_JOB_ID" in os.environ) and not requests_gpu(resources):
         # The node of a job that asked for no GPU may have none.
         return {"PIPELINE_DEVICE": device.replace("cuda", "auto")}

@@ -48,7 +48,7 @@ from pipelines.runner.failures import Failures
 from pipelines.runner.file_times import recording_times, restore_times
 from pipelines.runner.installation import check_commands
 from pipelines.runner.job_inputs import UNREAD_INPUTS, is_training
-from pipelines.runner.jobs import CLUSTER_JOB, run_job, single_jobs
+from pipelines.runner.jobs import CLUSTER_JOB, hiding_gpus, run_job, single_jobs
 from pipelines.runner.long_jobs import LongJobs
 from pipelines.runner.machine import check_temporary_folder, hold_for_run, job_environment
 from pipelines.runner.output_keeper import OutputKeeper, describe_forced_links
@@ -385,6 +385,7 @@ class SnakemakeRun:
         may_get_gpu = self.cores.num_gpus > 0 or self.cores.is_for_cluster_gpus()
         is_on_gpu = self.cores.num_gpus > 0 and not workflow.dryrun
         variables = self._environment | {"PIPELINE_DEVICE": "cuda" if is_on_gpu else "cpu"}
+        variables |= hiding_gpus(self._environment["PIPELINE_DEVICE"])
         if budget_gb:
             variables[memory_budget.VARIABLE] = str(budget_gb)
         is_for_other_gpu = may_get_gpu and not is_on_gpu

@@ -60,6 +60,18 @@ def test_the_trial_has_the_users_libraries_and_a_process_group(workspace, tmp_pa
     assert "6 features" in answer.stdout
 
 
+def test_the_trial_of_a_run_on_the_cpu_sees_no_gpu(workspace):
+    work = replace(workspace(**CONFIG), variables={"CUDA_VISIBLE_DEVICES": "0"})
+    (work.folder / "net.py").write_text(
+        f"{NET}import os\nprint('GPUs:', os.environ['CUDA_VISIBLE_DEVICES'])"
+    )
+    (work.folder / "flow.py").write_text(OBJECTIVE)
+
+    answer = work.snakemake(PRETRAINED, "-n", overlay={"compute": {"device": "cpu"}})
+
+    assert "GPUs: -1" in answer.stdout
+
+
 def test_the_manuals_examples_train_their_backbone(workspace):
     page = (REPOSITORY / "docs/own_code.md").read_text("utf-8").partition("## Examples")[2]
     files = dict(re.findall(r"\*\*`(\S+)`\*\*\s+```\w+\n(.*?)```", page, re.DOTALL))

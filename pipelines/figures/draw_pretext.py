@@ -54,6 +54,7 @@ class DrawPretext(plotting.FigureArguments, kw_only=True):
     granularity: int  # MoSI's number of speeds per direction, K
     axes: str
     seed: int = 0  # that of the pretraining, which gives the untrained network its weights
+    baseline: str = "untrained"  # that network's name; a user's backbone may be pretrained
 
 
 class Saliency(NamedTuple):
@@ -106,9 +107,9 @@ def main(args: DrawPretext) -> None:
     title = (
         f"{args.title}, videos with the highest and lowest r\nmedian correlation r with the flow: "
         f"{median_text(saliency.agreement for saliency in scored)}; "
-        f"untrained {median_text(saliency.untrained_agreement for saliency in scored)}"
+        f"{args.baseline} {median_text(saliency.untrained_agreement for saliency in scored)}"
     )
-    columns = ("middle frame", "flow", "Grad-CAM", "untrained")
+    columns = ("middle frame", "flow", "Grad-CAM", args.baseline)
     figure = plotting.draw_grid(rows, columns, title, rows_per_line=2)
     plotting.write_figure(figure, args, title)
     log.info("%s: %s; %d videos analysed", args.png, title, len(sample))

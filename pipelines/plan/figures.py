@@ -5,6 +5,7 @@ import unicodedata
 import msgspec
 
 from pipelines.data.manifest import shard_of
+from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError, check_one_of, listed, nearest
 from pipelines.plan.datasets import blaming
 from pipelines.plan.evaluation import CLIPS, retrieve
@@ -188,8 +189,10 @@ def draw_pretext(plan: Plan, preset: str, recipe: str, source: str, seed: int) -
     _check_objective(plan, preset, method, "mosi", f"{recipe} is not a MoSI recipe")
     motion = f"pretraining.{method}.options.motion"
     model = frozen or pretrained(plan, preset, method, source, seed)
+    is_own = is_reference(stage_of(plan, model).settings.get("backbone"))
     return Stage(
         plan.sections(preset, f"{motion}.granularity", f"{motion}.axes")
+        | ({"baseline": "as built"} if is_own else {})
         | {"clips": as_given(_clips_for(plan, preset, "clips", model)), "seed": seed}
         | {"title": f"{recipe}, pretrained on {source}, not fine-tuned"},
         model=model,

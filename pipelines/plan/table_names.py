@@ -17,9 +17,11 @@ def build_latex_table(plan: Plan, target: str, table: str) -> Stage:
     methods = [row.method for row in rows.values()]
     names = {}
     for key, row in rows.items():
-        name = recipe_title(plan, target, row.method) or _short_name(plan, row.method)
-        name = row_text(plan, target, table, row, name)
+        usual_name = recipe_title(plan, target, row.method) or _short_name(plan, row.method)
+        name = row_text(plan, target, table, row, usual_name)
         variant = row.name.removeprefix(f"{row.method}_").replace("_", " ")
+        if name != usual_name:  # A user's backbone may be pretrained.
+            variant = re.sub("^(untrained|scratch) ", "", variant)
         if row.name != row.method:
             if about.layout in BY_METHOD:
                 name = row_text(plan, target, table, row, row.name)

@@ -114,7 +114,7 @@ def method_name(method: str) -> str:
 # What our names, claims, legends and notes call the network of `RANDOM_ROWS`.
 _RANDOM_NETWORK = re.compile(
     "random initialisation|trained from scratch|^random weights|an untrained network"
-    "|untrained(?= and frozen)",
+    "|untrained(?= and frozen)|^untrained$",
     re.IGNORECASE,
 )
 

@@ -50,7 +50,7 @@ class StudentComparison(msgspec.Struct, frozen=True):
         if self.teacher_method:
             text += f" Its teacher is “{method_name(self.teacher_method)}”"
             if self.teacher_method != self.selected_method:
-                text += f", not the selected “{method_name(self.selected_method)}”"
+                text += ", not the selected method"
             text += "."
         if self.unlabelled.num_given:
             text += (

@@ -71,7 +71,7 @@ def test_a_network_that_has_learned_nothing_equals_its_baseline(tmp_path, untrai
     seen_clips = torch.cat([middle_clip(key, store, config)[0] for key in TEST])
     arguments = drawn.arguments | files | {"source": tmp_path / "source", "clips": config}
     arguments |= {"model": untrained_model(5, seed=3, seen_clips=seen_clips)}
-    arguments |= {"granularity": 2, "axes": "x"}
+    arguments |= {"granularity": 2, "axes": "x", "baseline": "as built"}
 
     def medians(seed):
         run_command(draw_pretext, **arguments, seed=seed)
@@ -79,4 +79,5 @@ def test_a_network_that_has_learned_nothing_equals_its_baseline(tmp_path, untrai
 
     trained, baseline = medians(seed=3)
     assert baseline == trained
+    assert "untrained" not in " ".join(drawn.texts())
     assert medians(seed=4)[1:] != [trained]

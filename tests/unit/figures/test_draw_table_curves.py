@@ -1,6 +1,7 @@
 import math
 
 import pandas as pd
+import pytest
 
 from pipelines.figures.draw_table_curves import draw_table_curves
 from pipelines.settings.evaluation import CurveDefinition
@@ -53,12 +54,13 @@ def test_curves_run_along_x_without_what_is_not_known():
     assert axes.figure.get_suptitle() == "demo: K"
 
 
-def test_a_legend_does_not_call_an_own_backbone_random():
-    curves = {"random initialisation": {"k2": 2}}
+@pytest.mark.parametrize("name", ["random initialisation", "untrained"])
+def test_a_legend_does_not_call_an_own_backbone_random(name):
+    curves = {name: {"k2": 2}}
     definition = CurveDefinition(x="labels", measures=("top1",), curves=curves)
     own = MEASURED.assign(method="random", backbone="net.py:build")
 
     (legend,) = draw_table_curves(own, definition, "demo").legends
 
     labels = {text.get_text() for text in legend.get_texts()}
-    assert labels == {"net.py:build as built", "random initialisation, published"}
+    assert labels == {"net.py:build as built", f"{name}, published"}

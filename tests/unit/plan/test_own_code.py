@@ -10,7 +10,7 @@ import pytest
 from pipelines.evaluation import try_stages
 from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
 from pipelines.io.errors import ConfigError
-from pipelines.plan import evaluation
+from pipelines.plan import evaluation, figures
 from pipelines.plan.links import link_all
 from pipelines.plan.pretraining import pretrain
 from pipelines.plan.table_names import build_latex_table
@@ -38,6 +38,16 @@ def planned(make_plan):
         return make_plan(presets={"smoke": preset}, set=changes)
 
     return plan
+
+
+def test_the_pretext_figure_calls_an_own_backbone_as_built(planned, make_plan):
+    own, built_in = (
+        figures.draw_pretext(plan, "smoke", "mosi", SOURCE, 0).settings
+        for plan in (planned(), make_plan())
+    )
+
+    assert own["baseline"] == "as built"
+    assert "baseline" not in built_in
 
 
 def stages(plan):

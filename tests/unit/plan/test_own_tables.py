@@ -138,7 +138,9 @@ def test_latex_names_a_row_with_its_own_backbone_by_its_title_or_method(plan_wit
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("table", ["table5", "leaderboard", "verdicts", "idt_table2"])
+@pytest.mark.parametrize(
+    "table", ["table5", "leaderboard", "verdicts", "idt_table2", "few_label_gains"]
+)
 def test_only_the_baseline_of_an_own_backbone_gets_another_name(make_plan, table):
     def texts(**preset):
         plan = make_plan(presets={"smoke": preset})

@@ -1,0 +1,40 @@
+"""Legacy (0.14): rename the baseline of a user's backbone in a target's finished reports.
+
+Their jobs would be cheap, but Snakemake would repeat all that follows them, such as the predictions
+of whole datasets. So the files are edited, and keep their modification times.
+"""
+
+import html
+import os
+from contextlib import suppress
+from pathlib import Path
+
+from pipelines.io.atomic import write_bytes
+from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage
+from pipelines.settings.methods import RANDOM_ROWS, as_built, method_name
+
+REPORTS = ("{}.csv", "{}.html", "{}_model/README.md", "{}_student/README.md")
+
+
+def rename_baselines(target: str, backbone: str) -> None:
+    """Edit the reports that were made with `backbone`, and not before an edit of the settings."""
+    settings = SETTINGS_FOLDER / "compare_methods" / target / SETTINGS
+    try:
+        if backbone not in Stage.read(settings).code:
+            return
+    except (OSError, ValueError, KeyError):  # The comparison is then made again.
+        return
+    for report in (Path("results", pattern.format(target)) for pattern in REPORTS):
+        with suppress(FileNotFoundError):
+            if report.stat().st_mtime_ns >= settings.stat().st_mtime_ns:
+                _rename(report, html.escape(backbone) if report.suffix == ".html" else backbone)
+
+
+def _rename(report: Path, backbone: str) -> None:
+    status = report.stat()
+    content = stored = report.read_bytes()
+    for name in map(method_name, RANDOM_ROWS):
+        content = content.replace(name.encode(), as_built(name, backbone).encode())
+    if content != stored:
+        write_bytes(report, content)
+        os.utime(report, ns=(status.st_atime_ns, status.st_mtime_ns))

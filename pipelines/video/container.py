@@ -62,6 +62,8 @@ class VideoContainer:
             self._container = self._file.open()
             self._stream = self._video_stream()
             self.fps = self._frame_rate()
+            num_frames = self._in_frames(self._stream.frames)
+            self._check_limits(num_frames, 0)
         except BaseException as error:
             self._file.close()
             if isinstance(error, UnreadableVideoError):
@@ -70,7 +72,7 @@ class VideoContainer:
         self.height, self.width = self._stream.height, self._stream.width
         self.pixel_aspect = float(self._stream.sample_aspect_ratio or 1)
         # MP4 counts only the first fragment, and includes frames hidden by the edit list.
-        self.num_listed = 0 if "mp4" in self._container.format.name else self._stream.frames
+        self.num_listed = 0 if "mp4" in self._container.format.name else num_frames
         if self._file.frames:
             self.num_listed = self._file.frames.num_frames
         self.size_bytes = self._file.size_bytes
@@ -325,7 +327,8 @@ class VideoContainer:
                 "unreadable",
                 f"{self._path}: FFmpeg does not support its codec; convert it to H.264",
             )
-        self._check_limits(stream.frames, 0)
+        if not self._is_avi:  # AVI's count may include empty entries, see `_in_frames`.
+            self._check_limits(stream.frames, 0)
         if not 0 < stream.height * stream.width <= MAX_FRAME_PIXELS:
             # FFmpeg reports no size for some oversized frames.
             raise UnreadableVideoError(
@@ -351,6 +354,18 @@ class VideoContainer:
         elif stream.frames and rate == stream.guessed_rate:
             return float(rate)
         # Browsers declare 1000 fps, and pauses in a recording lower the average rate.
+        candidates = [rate]
+        if self._is_avi and self._stream.frames and self._stream.guessed_rate:
+            # The declared rate may count empty entries, see `_in_frames`.
+            candidates.append(self._stream.guessed_rate)
+        step = self._mean_step()
+        for candidate in candidates:
+            if not step or 0.8 < step * candidate < 1.25:
+                return float(candidate)
+        return 1 / step
+
+    def _mean_step(self) -> float:
+        """Return the mean seconds between the first frames, without pauses; 0 if unknown."""
         times = [
             float(stamp * packet.time_base)
             for packet in self._first_packets(NUM_TIMED)
@@ -364,8 +379,17 @@ class VideoContainer:
         steps = sorted(after - before for before, after in pairs if after >= before)
         if steps and steps[len(steps) // 2] <= LONGEST_STEP:
             steps = [step for step in steps if step <= LONGEST_STEP]
-        mean_step = sum(steps) / max(1, len(steps))
-        return float(rate) if not mean_step or 0.8 < mean_step * rate < 1.25 else 1 / mean_step
+        return sum(steps) / max(1, len(steps))
+
+    def _in_frames(self, num_entries: int) -> int:
+        """Convert a number of index entries to frames.
+
+        In AVI, the declared rate is that of the entries. `ffmpeg -c copy` writes several for each
+        frame, of which all but one are empty.
+        """
+        if self._is_avi and self._stream.average_rate:
+            return round(num_entries * self.fps / self._stream.average_rate)
+        return num_entries
 
     def _has_separate_fields(self) -> bool:
         """Return whether each interlaced field has a separate packet, as with camcorders."""
@@ -395,7 +419,7 @@ class VideoContainer:
         unit, is_avi = float(self._stream.time_base or 0), self._is_avi
         is_image = self._container.format.name.endswith("_pipe") and not self._file.frames
         shown = ShownFrames(self.fps, unit, self._has_jumps, self._has_fields)
-        self._shown, next_time, num_left = shown, None, self.num_listed
+        self._shown, next_number, num_left = shown, None, self.num_listed
         try:
             for packet in self._container.demux(self._stream):
                 if not packet.size:
@@ -403,9 +427,11 @@ class VideoContainer:
                 num_repeats = 0
                 if is_avi and packet.dts is not None:
                     # Capture tools write empty entries for unchanged frames.
-                    if next_time is not None and packet.dts > next_time:
-                        num_repeats = max(0, min(packet.dts - next_time, num_left))
-                    next_time = packet.dts + 1
+                    number = self._in_frames(packet.dts)
+                    if next_number is not None:
+                        number = max(number, next_number)
+                        num_repeats = max(0, min(number - next_number, num_left))
+                    next_number = number + 1
                     num_left -= 1 + num_repeats
                 shown.add(packet, num_repeats)
                 yield packet, num_repeats

@@ -105,6 +105,25 @@ def test_a_seek_among_dropped_frames(tmp_path, name):
     check_seeks(write_numbered(tmp_path / name, "h264", 14, numbers), 17)
 
 
+@pytest.mark.parametrize(("codec", "entries_per_second"), [("h264", 2 * FPS), ("mpeg4", 600)])
+def test_an_avi_with_several_entries_per_frame(tmp_path, monkeypatch, codec, entries_per_second):
+    """`ffmpeg -i a.mp4 -c copy a.avi` writes such files."""
+    monkeypatch.setattr("pipelines.video.container.MAX_FRAMES", 150)
+    plain, path = write_numbered(tmp_path / "plain.avi", codec, 30), tmp_path / "a.avi"
+    with av.open(str(plain)) as old, av.open(str(path), "w") as new:
+        copy = new.add_stream_from_template(old.streams.video[0])
+        copy.time_base = Fraction(1, entries_per_second)
+        for packet in old.demux():
+            if packet.size:
+                packet.stream, packet.pts = copy, packet.dts
+                new.mux(packet)
+
+    with VideoReader(path, None) as reader:
+        assert read(reader) == [(number / FPS, number) for number in range(150)]
+    assert read_video_timeline(path).seconds == pytest.approx(150 / FPS, abs=1 / FPS)
+    check_seeks(path, 30)
+
+
 @pytest.mark.slow
 def test_a_seek_in_a_clip_that_was_cut_between_b_frames(tmp_path):
     whole = write_numbered(tmp_path / "whole.mp4", "h264_open_gop", 30)

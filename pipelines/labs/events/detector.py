@@ -49,6 +49,8 @@ EVENT_WEIGHT = 2.0
 LONGEST_STEPS = 1500
 # Prefix of the appearance encoder's weights in a model file.
 ENCODER = "encoder."
+# The array that says that the re-scorer was trained with exact seeks. Legacy (0.14): not stored.
+EXACT_SEEKS = "exact_seeks"
 
 
 class PlattScaling(NamedTuple):
@@ -141,6 +143,7 @@ class EventDetector:
     max_flicker: float = np.inf
     video_network: VideoScorer | None = None
     frame_rates: RateRange | None = None  # of the training videos; unknown up to release 0.7
+    has_faulty_rescorer: bool = False  # Legacy (0.14): see `event_member`
 
     @property
     def ensemble(self) -> list[Scorer | TemporalScorer | VideoScorer]:
@@ -233,6 +236,7 @@ class EventDetector:
             "sureness": np.array(self.calibration),
             "longest_steps": np.array([self.longest_steps]),
             "step_settings": np.frombuffer(msgspec.json.encode(self.step_settings), np.uint8),
+            **({EXACT_SEEKS: np.array([True])} if self.rescorer else {}),
         }
         for number, smoothing in enumerate(self.smoothings):
             if smoothing.is_matched:

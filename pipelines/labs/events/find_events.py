@@ -52,6 +52,11 @@ from pipelines.video.pause_setting import read_pause_setting
 
 # For detection with a clip classifier: the window step, and the minimum probability of an event.
 PART_SECONDS, MIN_PROBABILITY = 0.5, 0.7
+FAULTY_RESCORER = (
+    "Release 0.14 or earlier trained this model on MPEG streams (.ts, .mts, .mpg), and missed the "
+    "beginning of their events, or all of it. The model may confuse its classes. Train it again "
+    "with `motion train FOLDER --force`, and search again."
+)
 
 log = logging.getLogger(__name__)
 
@@ -170,6 +175,9 @@ def search_recording(
     if min(lost.values(), default=1) == 1:
         raise DatasetError("expected a time step that shows an animal, found none")
     timeline = read_timeline(Path(source.video))
+    remarks = [*review.remarks, *_on_footage(detector, stored, source)]
+    if detector.has_faulty_rescorer:
+        remarks.append(FAULTY_RESCORER)
     searched = Searched(
         source.video,
         timeline.seconds,
@@ -179,7 +187,7 @@ def search_recording(
         lost,
         is_novel,
         source.tracks,
-        (*review.remarks, *_on_footage(detector, stored, source)),
+        tuple(remarks),
         review.unusable,
         misses=tuple(clipped(miss, timeline.seconds) for miss in misses),
     )

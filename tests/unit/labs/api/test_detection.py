@@ -7,13 +7,24 @@ import subprocess
 import sys
 from pathlib import Path
 
+import msgspec
 import numpy as np
 import pandas as pd
 import pytest
 
 from pipelines import PipelineError, agreement, find_events, load_model, time_budget
 from pipelines.io.errors import MachineError
+from pipelines.labs.annotations.timed_events import NOTHING
+from pipelines.labs.classifiers.feature_classifier import TrainingVideos
+from pipelines.labs.classifiers.motion_similarity import SimilarityClassifier
 from pipelines.labs.events import find_events as searching
+from pipelines.labs.events.detector import EXACT_SEEKS
+from pipelines.labs.features.motion_volume import SHAPE
+from pipelines.labs.inference.event_member import VALIDATION, Events, EventsConfig
+from pipelines.labs.inference.model import ModelConfig
+from pipelines.labs.inference.model_folder import write_model
+from pipelines.labs.observations.compare_observers import Pair
+from pipelines.labs.observations.validation import Validation
 from tests.films import write_film, write_moving_square
 from tests.systems.test_own_videos import write_video
 
@@ -181,6 +192,36 @@ def test_a_small_or_flickering_video_gets_a_warning(model, caplog):
 
     assert [text.split()[0] for text in caplog.messages if "px" in text] == ["new/c.mp4"] * 2
     assert [text.split()[0] for text in caplog.messages if "flicker" in text] == ["new/d.mp4"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("training_video", "is_legacy", "is_faulty"),
+    [("day.MTS", True, True), ("day.MTS", False, False), ("day.mp4", True, False)],
+)
+def test_a_rescorer_that_0_14_trained_on_mpeg_streams(
+    model, caplog, training_video, is_legacy, is_faulty
+):
+    detector = load_model(model).members[0].detector
+    volumes = np.random.default_rng(0).random((2, *SHAPE), np.float32)
+    events = TrainingVideos(volumes, np.arange(2), ["a", "b"], 2, 0)
+    detector.rescorer = SimilarityClassifier.fit(events)
+    validation = Validation([Pair([], [], [(0, 12)], video=training_video)])
+    arrays = {VALIDATION: np.frombuffer(msgspec.json.encode(validation), np.uint8)}
+    arrays |= detector.arrays()
+    if is_legacy:
+        del arrays[EXACT_SEEKS]
+    config = ModelConfig(("jump", NOTHING), 4, (EventsConfig(),))
+    write_model(Path("model"), config, {f"0.{name}": arrays[name] for name in arrays}, "")
+
+    find_events("model", "new")
+
+    assert caplog.text.count("motion train FOLDER --force") == int(is_faulty)
+    assert load_model("model").members[0].detector.rescorer
+    # It has seen two classes of three.
+    arrays["tier"] = np.zeros(3, int)
+    member = Events(EventsConfig(), ("jump", "run", "turn", NOTHING), arrays)
+    assert (member.detector.rescorer is None) == is_faulty
 
 
 def interrupt_at(monkeypatch, video, error):

@@ -183,6 +183,11 @@ def check_is_not_above(root: Path, files: Iterable[str]) -> list[str]:
     return []
 
 
+def is_generic_name(folder: str) -> bool:
+    """Return whether a name says nothing of a class, so that a lone folder of that name is none."""
+    return folder.casefold() in {*_HOLDERS, "raw"}
+
+
 def recordings_of(paths: Collection[str], options: CsvOptions) -> dict[str, str]:
     """Extract each clip's recording name from its path with the `recording` regex setting."""
     if not options.recording:

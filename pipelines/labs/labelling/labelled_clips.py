@@ -11,7 +11,12 @@ from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
 from pipelines.labs.annotations.annotation_table import COLUMNS, is_generated, read_annotations
-from pipelines.labs.datasets.class_folders import check_is_not_above, clips_in_folders
+from pipelines.labs.datasets.class_folders import (
+    FolderClips,
+    check_is_not_above,
+    clips_in_folders,
+    is_generic_name,
+)
 from pipelines.labs.datasets.csv_adapter import annotated_recordings, table_path
 from pipelines.labs.datasets.manual_labels import prepare_table, set_label
 from pipelines.labs.datasets.random_splits import update_annotations
@@ -88,25 +93,46 @@ class ClipFolder:
         record = read_record(self._root, self.table)
         if record.splits:
             return
-        known = table.by_clip() | record.rows
+        rows = table.by_clip()
+        known = rows | record.rows
         folder = clips_in_folders(self._root, files, self._options, record.class_folder, known)
-        if not (new := {path: row for path, row in folder.rows.items() if path not in known}):
-            return
-        labels = {row["label"] for row in folder.rows.values()}
-        # A folder that holds every clip, such as raw/, leaves none to label.
-        has_classes = has_pool or len(labels) > 1
-        try:
-            check_is_not_above(self._root, folder.rows if folder.class_folder == 1 else [])
-        except ConfigError:
-            has_classes = False
-        if not has_classes and any(labels):
-            log.warning("Folder %s is not taken for a class: its clips have no label", max(labels))
+        new = {path: row for path, row in folder.rows.items() if path not in known}
+        if not self._has_classes(folder, has_pool):
+            if ignored := max((row["label"] for row in new.values()), default=""):
+                log.warning("Folder %s is not taken for a class: its clips have no label", ignored)
             new = {path: {"video": row["video"], "label": ""} for path, row in new.items()}
+        elif not any(row["label"] for row in (*rows.values(), *record.rows.values())):
+            # Nothing has been labelled, so an earlier run's guess does not bind this one.
+            for path in rows.keys() & folder.rows.keys():
+                if label := folder.rows[path]["label"]:
+                    new[path] = rows[path] | {"label": label}
+        if not new:
+            return
+        classes = {row["label"] for row in folder.rows.values()} - {""}
+        if len(classes) == 1 and any(row["label"] for row in new.values()):
+            log.warning(
+                "Folder %s is taken for a class. If it is none, clear its labels in %s",
+                *classes,
+                self.table,
+            )
         record.add(new, new)
         record.class_folder = folder.class_folder
         check_unedited(self.table, table.form.digest)
-        write_csv_rows(self.table, table.columns, table.changed(table.by_clip() | new), table.form)
+        write_csv_rows(self.table, table.columns, table.changed(rows | new), table.form)
         write_record(self.table, record, table.columns)
+
+    def _has_classes(self, folder: FolderClips, has_pool: bool) -> bool:
+        """Return whether the folders are classes, rather than containers of the clips to label."""
+        try:
+            check_is_not_above(self._root, folder.rows if folder.class_folder == 1 else [])
+        except ConfigError:
+            return False
+        labels = {row["label"] for row in folder.rows.values()}
+        classes = labels - {""}
+        if len(classes) != 1:
+            return True
+        # A lone folder is a class only if that leaves clips to label.
+        return (has_pool or "" in labels) and not is_generic_name(*classes)
 
     def read_labels(self) -> dict[int, str]:
         rows = read_annotations(self._root, self.table).by_clip()

@@ -178,7 +178,8 @@ def test_a_closed_clip_needs_no_collector_to_leave_memory(folder):
         (["clips/a/1", "clips/a/2", "clips/3"], ["a", "a"]),
         (["clips/train/a/1", "clips/test/b/2"], ["a", "b"]),
         (["clips/mouse1/a/1", "clips/mouse2/a/2", "clips/3"], ["a", "a"]),
-        (["clips/raw/1", "clips/raw/2"], []),
+        (["clips/raw/1", "clips/cooked/2"], ["cooked", "raw"]),
+        (["clips/day1/1", "clips/day1/2"], []),
         (["clips/videos/left/1", "clips/videos/right/2", "pool/3"], []),
     ],
 )
@@ -189,6 +190,43 @@ def test_folders_keep_their_classes_while_too_few_clips_can_be_split(tmp_path, p
 
     for _ in range(2):
         assert sorted(ClipFolder(tmp_path / "clips", pool).read_labels().values()) == labels
+
+
+@pytest.mark.parametrize("pools", [(None, "pool"), ("pool", None)])
+@pytest.mark.parametrize(("name", "labels"), [("wave", ["wave"] * 2), ("raw", [])])
+def test_a_lone_folder_is_a_class_or_not_in_any_order_of_runs(
+    tmp_path, caplog, pools, name, labels
+):
+    for seconds, path in enumerate([f"clips/{name}/1", f"clips/{name}/2", "pool/3"], 1):
+        write_clip(tmp_path / f"{path}.avi", "down", seconds)
+
+    for pool in pools:
+        clips = ClipFolder(tmp_path / "clips", pool and tmp_path / pool)
+
+    assert [*clips.read_labels().values()] == labels
+    assert name in caplog.messages[-1]
+
+
+def test_a_lone_folder_becomes_a_class_beside_a_second_one(tmp_path):
+    for seconds, path in enumerate(["a/1", "b/2"], 1):
+        write_clip(tmp_path / f"{path}.avi", "down", seconds)
+        clips = ClipFolder(tmp_path)
+
+    assert [*clips.read_labels().values()] == ["a", "b"]
+
+
+@pytest.mark.parametrize("is_cleared", [False, True])
+def test_a_lone_folder_that_the_user_took_for_no_class_stays_none(tmp_path, is_cleared):
+    for seconds, path in enumerate(["clips/day1/1", "clips/day1/2", "pool/3"], 1):
+        write_clip(tmp_path / f"{path}.avi", "down", seconds)
+    root, pool = tmp_path / "clips", tmp_path / "pool"
+    if is_cleared:
+        table = ClipFolder(root, pool).table
+        table.write_bytes(table.read_bytes().replace(b",day1", b","))
+    else:
+        ClipFolder(root).write_label(0, "typed")
+
+    assert [*ClipFolder(root, pool).read_labels().values()] == ([] if is_cleared else ["typed"])
 
 
 def test_a_class_folder_that_is_added_later_keeps_its_class(tmp_path):

@@ -87,20 +87,13 @@ def clips_in_folders(
     spellings = one_spelling(row["label"] for row in rows.values() if row["label"])
     for row in rows.values():
         row["label"] = spellings.get(row["label"], "")
-    recordings = recordings_of(rows, options)
-    # A single folder that contains every clip is not a recording.
-    if recordings or len({row["group"] for row in rows.values() if row["label"]}) == 1:
-        for path, row in rows.items():
-            row["group"] = recordings.get(path, "")
+    _correct_groups(rows, options)
     remarks += [*joined_names(spellings), *left_out]
 
     all_rows = {**rows}
     remarks += _resolve_duplicates(root, rows)
     conflicts = {path: row for path, row in all_rows.items() if path not in rows}
-    with os.scandir(root) as entries:
-        visible = {entry.name for entry in entries if is_shown(entry) and entry.is_dir()}
-    if empty := visible - top_folders - {folder.partition("/")[0] for folder in backup_folders}:
-        remarks.append(f"No clips in folder {listed(sorted(empty))}")
+    remarks += _report_empty_folders(root, top_folders | backup_folders)
     return FolderClips(rows, remarks, level, conflicts)
 
 
@@ -120,6 +113,22 @@ def _distinct_files(
         where = listed(sorted({*copies.values()}), 3)
         remarks.append(f"Skipped {len(copies)} duplicates of other clips, in {where}")
     return [*paths.values()], {*copies.values()}, remarks
+
+
+def _correct_groups(rows: Rows, options: CsvOptions) -> None:
+    """Replace the groups that folders gave with those of the `recording` setting, if any."""
+    recordings = recordings_of(rows, options)
+    # A single folder that contains every clip is not a recording.
+    if recordings or len({row["group"] for row in rows.values() if row["label"]}) == 1:
+        for path, row in rows.items():
+            row["group"] = recordings.get(path, "")
+
+
+def _report_empty_folders(root: Path, with_clips: Iterable[str]) -> list[str]:
+    with os.scandir(root) as entries:
+        visible = {entry.name for entry in entries if is_shown(entry) and entry.is_dir()}
+    empty = visible - {folder.partition("/")[0] for folder in with_clips}
+    return [f"No clips in folder {listed(sorted(empty))}"] if empty else []
 
 
 def _resolve_duplicates(root: Path, rows: Rows) -> list[str]:

@@ -29,23 +29,9 @@ def draw_with_copies(
     rows: Rows, new: Collection[str], splits: Sequence[str], options: CsvOptions, copies: Copies
 ) -> list[str]:
     """Call `draw_roles`, with groups that share a clip treated as one. Their names don't change."""
-    groups = {clip: row.get("group", "") for clip, row in rows.items()}
-    if apart := [
-        " = ".join(same)
-        for same in copies
-        if len({(groups[clip], rows[clip]["label"], rows[clip].get(ROLE)) for clip in same}) > 1
-    ]:
-        log.warning(
-            f"Identical clips differ in their group, class or train/test folder: {listed(apart, 3)}"
-            ". Keep one of each; until then, random splits put them into one fold"
-        )
+    _warn_of_differences(rows, copies)
     old = rows.keys() - {*new}
-    for same in copies:
-        groups |= {clip: groups[clip] or clip for clip in same}
-        linked = {groups[clip] for clip in same}
-        # Two groups that already have their folds keep them.
-        if len(linked) > 1 and len(linked & {groups[clip] for clip in old}) < 2:
-            groups |= {clip: min(linked) for clip, group in groups.items() if group in linked}
+    groups = _linked_groups(rows, old, copies)
     merged = {clip: row | {"group": groups[clip]} for clip, row in rows.items()}
     splits = draw_roles(merged, new, splits, options)
     labelled = (row for row in merged.values() if row["label"])
@@ -59,6 +45,29 @@ def draw_with_copies(
         rows[clip] |= {split: merged[clip][split] for split in splits}
     follow_originals(rows, new, splits, copies)
     return splits
+
+
+def _warn_of_differences(rows: Rows, copies: Copies) -> None:
+    def cells(row: dict[str, str]) -> tuple[str, str, str | None]:
+        return row.get("group", ""), row["label"], row.get(ROLE)
+
+    if apart := [" = ".join(same) for same in copies if len({cells(rows[c]) for c in same}) > 1]:
+        log.warning(
+            f"Identical clips differ in their group, class or train/test folder: {listed(apart, 3)}"
+            ". Keep one of each; until then, random splits put them into one fold"
+        )
+
+
+def _linked_groups(rows: Rows, old: Collection[str], copies: Copies) -> dict[str, str]:
+    """Return each clip's group, with one name for groups that share a clip."""
+    groups = {clip: row.get("group", "") for clip, row in rows.items()}
+    for same in copies:
+        groups |= {clip: groups[clip] or clip for clip in same}
+        linked = {groups[clip] for clip in same}
+        # Two groups that already have their folds keep them.
+        if len(linked) > 1 and len(linked & {groups[clip] for clip in old}) < 2:
+            groups |= {clip: min(linked) for clip, group in groups.items() if group in linked}
+    return groups
 
 
 def follow_originals(

@@ -164,24 +164,9 @@ def _add_splits(table: AnnotationTable, options: CsvOptions) -> Draft:
     messages = [*joined_names(table.classes), *joined_names(table.groups)]
     if missing := describe_missing(table):
         messages.append(f"Skipped: {missing}")
-    question = question_on_times(table)
     if named_splits(table.columns, options) or table.splits:
-        messages += [*filter(None, [question]), *animals_on_both_sides(table)]
-        unassigned = _unassigned_clips(table, present)
-        added = [key for key in unassigned if not any(present[key][name] for name in table.splits)]
-        if hidden := len(unassigned) - len(added):
-            messages.append(
-                f"{table.path}: ignoring the labels of {hidden} clips that are unlabelled in "
-                "every split. To use them, clear these cells; the next run assigns their splits"
-            )
-        if not added:
-            return Draft(messages)
-        assign_groups(present, present, options)
-        copies = extend_scenes(present, added, options)
-        draw_with_copies(present, added, table.splits, options, copies)
-        summary = f"{table.path}: assigned splits to {len(added)} clips that had none"
-        return Draft([summary, *messages], [*dict.fromkeys([*table.columns, "group"])], rows)
-    if question:
+        return _extend_splits(table, rows, present, options, messages)
+    if question := question_on_times(table):
         raise DatasetError(question)
     ask_about_labels(table)
     if rows and not present:
@@ -203,6 +188,27 @@ def _add_splits(table: AnnotationTable, options: CsvOptions) -> Draft:
         splits = assign_all_roles(present, options, f"{table.path}", remedy, hint)
     columns = [*dict.fromkeys([*table.columns, "group", *splits])]
     return Draft([*describe_splits(table.path, present, splits), *messages], columns, rows)
+
+
+def _extend_splits(
+    table: AnnotationTable, rows: Rows, present: Rows, options: CsvOptions, messages: list[str]
+) -> Draft:
+    """Assign the clips without any role to the table's splits. `present` is part of `rows`."""
+    messages = [*messages, *filter(None, [question_on_times(table)]), *animals_on_both_sides(table)]
+    unassigned = _unassigned_clips(table, present)
+    added = [key for key in unassigned if not any(present[key][name] for name in table.splits)]
+    if hidden := len(unassigned) - len(added):
+        messages.append(
+            f"{table.path}: ignoring the labels of {hidden} clips that are unlabelled in "
+            "every split. To use them, clear these cells; the next run assigns their splits"
+        )
+    if not added:
+        return Draft(messages)
+    assign_groups(present, present, options)
+    copies = extend_scenes(present, added, options)
+    draw_with_copies(present, added, table.splits, options, copies)
+    summary = f"{table.path}: assigned splits to {len(added)} clips that had none"
+    return Draft([summary, *messages], [*dict.fromkeys([*table.columns, "group"])], rows)
 
 
 def _splits_by_fold(rows: Rows, folds: Mapping[str, int]) -> list[str]:

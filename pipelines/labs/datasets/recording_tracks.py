@@ -49,21 +49,27 @@ def match_tracks(
     names, remark = _names(subjects, tracks)
     matched = {}
     for path, file in files.items():
-        by_key, watched = {class_key(track): track for track in tracks[path]}, set[str]()
-        for one in observations.get(path, ()) if names else ():
-            named = {s: by_key[class_key(s)] for s in one.subjects if class_key(s) in by_key}
-            watched.update(named.values())
-            if one.is_complete:  # An animal without events was labelled too.
-                names[path] |= named
-        # In focal sampling the other animals are not annotated, so exclude them from training.
-        annotated = sorted({*names.get(path, {}).values()} or watched) or tracks[path]
         name = file.relative_to(root) if file.is_relative_to(root) else file
         digest = tracks_digest(file, root / path, headers[path])
-        matched[path] = Tracked(
-            name.as_posix(), digest, names.get(path, {}), (*annotated,) if names else ()
-        )
+        parts = observations.get(path, ())
+        track_of, trained = _choose_animals(names[path], tracks[path], parts) if names else ({}, ())
+        matched[path] = Tracked(name.as_posix(), digest, track_of, trained)
     warnings = [warning for header in headers.values() for warning in header.box_warnings]
     return matched, [remark, *dict.fromkeys(warnings)]
+
+
+def _choose_animals(
+    names: Mapping[str, str], tracks: Sequence[str], observations: Sequence[Observation]
+) -> tuple[dict[str, str], tuple[str, ...]]:
+    """Return the track of each labelled subject of a recording, and the tracks to train on."""
+    by_key, track_of, watched = {class_key(track): track for track in tracks}, {**names}, set[str]()
+    for one in observations:
+        named = {s: by_key[class_key(s)] for s in one.subjects if class_key(s) in by_key}
+        watched.update(named.values())
+        if one.is_complete:  # An animal without events was labelled too.
+            track_of |= named
+    # In focal sampling the other animals are not annotated, so exclude them from training.
+    return track_of, tuple(sorted({*track_of.values()} or watched) or tracks)
 
 
 def why_unusable(videos: Sequence[Path], files: Mapping[Path, Path]) -> str:

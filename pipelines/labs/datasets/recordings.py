@@ -48,7 +48,7 @@ from pipelines.labs.annotations.timed_events import NOTHING, Event
 from pipelines.labs.datasets.recording_tracks import Tracked, match_tracks
 from pipelines.labs.studies.annotation_files import USUAL_TABLE, is_answers_table, list_files
 from pipelines.labs.studies.precedence import collect_events
-from pipelines.labs.studies.study import StudySource, read_study
+from pipelines.labs.studies.study import Study, StudySource, read_study
 from pipelines.labs.studies.study_time import check_times, count_labelled_frames
 from pipelines.labs.studies.study_videos import RecordingIndex
 from pipelines.labs.tracks.track_files import find_track_files, recordings_below
@@ -142,6 +142,14 @@ class Recording(msgspec.Struct, frozen=True, omit_defaults=True):
         return video_id_of(self.path)
 
 
+class AnswerCell(NamedTuple):
+    """What the answers say of a recording without events, such as its group."""
+
+    path: str
+    column: str
+    value: str
+
+
 class AnnotatedDataset(NamedTuple):
     """A dataset's annotated recordings; empty for a dataset of clips."""
 
@@ -151,8 +159,7 @@ class AnnotatedDataset(NamedTuple):
     unread: Mapping[Path, Unread] = {}
     assumptions: Sequence[Assumption] = ()  # of the study, without those on time
     remarks: Sequence[str] = ()  # messages that only concern training
-    # What the answers say of recordings without events: (path, column, value).
-    answer_cells: Sequence[tuple[str, str, str]] = ()
+    answer_cells: Sequence[AnswerCell] = ()
     grouped_by_answers: Collection[str] = ()  # the recordings whose group only these state
 
 
@@ -186,13 +193,7 @@ def _read(
         return AnnotatedDataset()
     selection = Selection(tiers=options.tiers or ())
     study = read_study(StudySource(path, selection, options.frame_rate, dataset=root))
-    # Pose tables without a recording are reported by the check of track files, not here.
-    missing = {
-        name
-        for file, names in study.missing.items()
-        if file not in study.unread
-        for name in names - {file.name}
-    }
+    missing = _missing_videos(study)
     sources = {_shorten(Path(name), root): source for name, source in study.recordings.items()}
     unreadable = _unreadable_tracks(root, sources)
     sources = {path: source for path, source in sources.items() if path not in unreadable}
@@ -200,39 +201,28 @@ def _read(
     if not sources and errors:
         raise DatasetError(errors[0])
     if not sources and missing:
-        raise _no_videos_error(root, [*study.missing], sorted(missing))
+        raise _no_videos_error(root, [*study.missing], missing)
     by_path = _name_after_tracks(root, sources)
     paths = sorted({*study.dataset_index.paths, *sources} - unreadable.keys()) if sources else []
     recordings = [_make_recording(root, path, by_path[path], options) for path in paths]
     answer_tables = [*filter(is_answers_table, files)]
     recordings, on_answers = _add_answers(recordings, answer_tables, study.dataset_index)
     cells = _read_answer_cells(recordings, answer_tables, study.dataset_index)
-    ungrouped = {one.path for one in recordings if one.group == one.path}
-    groups = {
-        path: value
-        for path, column, value in cells
-        if column.casefold() == "group" and path in ungrouped
-    }
-    recordings = [replace(one, group=groups.get(one.path, one.group)) for one in recordings]
+    recordings, grouped = _add_groups(recordings, cells)
     recordings, on_tracks = _add_tracks(root, recordings, by_path)
-    classes = sorted({event.label for recording in recordings for event in recording.events})
-    tables = {path: tabulate_observed(by_path[path], classes) for path in paths}
-    recordings = [
-        _add_observed_time(recording, by_path[recording.path], tables[recording.path], classes)
-        for recording in recordings
-    ]
-    on_tracks += _report_pooled_animals(recordings, tables, classes)
-    remarks = [*on_tracks, *on_answers, *(f"Skipped: {error}" for error in errors)]
+    recordings, on_time = _add_observed_time(recordings, by_path)
+    remarks = [*on_tracks, *on_time, *on_answers, *(f"Skipped: {error}" for error in errors)]
     return AnnotatedDataset(
-        recordings,
-        sources,
-        sorted(missing),
-        study.unread,
-        study.assumptions,
-        remarks,
-        cells,
-        {*groups},
+        recordings, sources, missing, study.unread, study.assumptions, remarks, cells, grouped
     )
+
+
+def _missing_videos(study: Study) -> list[str]:
+    # Pose tables without a recording are reported by the check of track files, not here.
+    by_file = (
+        names - {file.name} for file, names in study.missing.items() if file not in study.unread
+    )
+    return sorted({*chain(*by_file)})
 
 
 def _shorten(recording: Path, root: Path) -> str:
@@ -316,6 +306,18 @@ def _open_ended(span: Span) -> tuple[float, float | None]:
 
 
 def _add_observed_time(
+    recordings: Sequence[Recording], by_path: ByPath
+) -> tuple[list[Recording], list[str]]:
+    """Attach to the recordings when each class was observed; also return messages."""
+    classes = sorted({event.label for recording in recordings for event in recording.events})
+    tables = {one.path: tabulate_observed(by_path[one.path], classes) for one in recordings}
+    recordings = [
+        _encode_observed(one, by_path[one.path], tables[one.path], classes) for one in recordings
+    ]
+    return recordings, _report_pooled_animals(recordings, tables, classes)
+
+
+def _encode_observed(
     recording: Recording,
     observations: Sequence[Observation],
     table: ObservedTable,
@@ -333,11 +335,7 @@ def _add_observed_time(
         return merged(table.time(subject, label) + of_all.time(label=label))
 
     is_cropped, observed, unobserved = crop_mode_of(recording) == "each", [], []
-    subjects = {"", *(event.subject for one in observations for event in one.events)}
-    if recording.tracks:
-        complete = {name for one in observations if one.is_complete for name in one.subjects}
-        subjects |= complete & recording.tracks.names.keys()
-    for subject in sorted(subjects):
+    for subject in _observed_subjects(recording, observations):
         by_class = {label: labelled(subject, label) for label in classes}
         spans = merged(chain(*by_class.values())) or observed_time(observations, None, None)
         observed += [(subject, *_open_ended(span)) for span in spans]
@@ -349,6 +347,15 @@ def _add_observed_time(
     if any(ALWAYS not in one.intervals for one in observations):
         recording = replace(recording, observed=tuple(observed))
     return replace(recording, unobserved=tuple(unobserved))
+
+
+def _observed_subjects(recording: Recording, observations: Sequence[Observation]) -> list[str]:
+    """Return "", the subjects with events, and the tracked ones that were labelled without any."""
+    subjects = {"", *(event.subject for one in observations for event in one.events)}
+    if recording.tracks:
+        complete = {name for one in observations if one.is_complete for name in one.subjects}
+        subjects |= complete & recording.tracks.names.keys()
+    return sorted(subjects)
 
 
 def _report_pooled_animals(
@@ -391,14 +398,27 @@ def _add_answers(
 
 def _read_answer_cells(
     recordings: Sequence[Recording], tables: Sequence[Path], index: RecordingIndex
-) -> list[tuple[str, str, str]]:
+) -> list[AnswerCell]:
     paths = {one.path for one in recordings if one.answers and not one.events}
     cells = []
     for table in tables if paths else ():
         rows = read_answer_cells(table)
         fits = index.fit((video for video, *_ in rows), table)
-        cells += [(fits[video].path, name, value) for video, name, value in rows if video in fits]
-    return [cell for cell in dict.fromkeys(cells) if cell[0] in paths]
+        cells += [AnswerCell(fits[video].path, *cell) for video, *cell in rows if video in fits]
+    return [cell for cell in dict.fromkeys(cells) if cell.path in paths]
+
+
+def _add_groups(
+    recordings: Sequence[Recording], cells: Iterable[AnswerCell]
+) -> tuple[list[Recording], set[str]]:
+    """Give recordings without a group that of their answers; also return their paths."""
+    ungrouped = {one.path for one in recordings if one.group == one.path}
+    groups = {
+        cell.path: cell.value
+        for cell in cells
+        if cell.column.casefold() == "group" and cell.path in ungrouped
+    }
+    return [replace(one, group=groups.get(one.path, one.group)) for one in recordings], {*groups}
 
 
 def _add_tracks(

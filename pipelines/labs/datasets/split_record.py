@@ -69,13 +69,8 @@ def draw_roles(
         for path, row in rows.items()
         if row["label"]
     ]
-    num_folds = num_folds_of(rows)
-    if not splits:
-        has_parts = any(row.get(ROLE) for row in rows.values())
-        num_splits = 1 if has_parts or len(videos) > MANY_CLIPS else num_folds
-        splits = options.splits or [f"split{number + 1}" for number in range(num_splits)]
-    if len(splits) > 1:
-        num_folds = len(splits)
+    splits = splits or options.splits or _default_splits(rows)
+    num_folds = len(splits) if len(splits) > 1 else num_folds_of(rows)
     unassigned = set(unassigned)
     assigned = {
         composed(path): _fold(row, splits, num_folds, number)
@@ -88,12 +83,24 @@ def draw_roles(
         for fold, split in enumerate(splits):
             role = "test" if folds.get(composed(path)) == fold else "train"
             row[split] = row.get(ROLE) or role if row["label"] else "unlabelled"
-    # Do not test a class without training clips, which can happen in multi-class recordings.
+    _omit_untrained_classes(rows, unassigned, splits)
+    return list(splits)
+
+
+def _default_splits(rows: Rows) -> list[str]:
+    """Name a split per fold; only one for many clips, or if folders give the roles."""
+    has_parts = any(row.get(ROLE) for row in rows.values())
+    num_labelled = sum(bool(row["label"]) for row in rows.values())
+    num_splits = 1 if has_parts or num_labelled > MANY_CLIPS else num_folds_of(rows)
+    return [f"split{number + 1}" for number in range(num_splits)]
+
+
+def _omit_untrained_classes(rows: Rows, clips: Iterable[str], splits: Sequence[str]) -> None:
+    """Do not test a class without training clips, which can happen in multi-class recordings."""
     trained = {(row["label"], s) for row in rows.values() for s in splits if row.get(s) == "train"}
-    for path in unassigned:
+    for path in clips:
         row = rows[path]
         row |= {s: "" for s in splits if row[s] == "test" and (row["label"], s) not in trained}
-    return list(splits)
 
 
 def num_folds_of(rows: Rows) -> int:

@@ -94,29 +94,36 @@ class TableSync:
         self.folder = clips_in_folders(root, self.files, options, level, self.table | record.rows)
         self.columns = [*table.columns] if table else [*COLUMNS]
         self.remarks = [*self.folder.remarks, *(joined_names(table.classes) if table else [])]
-        is_first = not table and not self.record.rows
-        self.hints = _other_tables(root, path, options, dataset) if is_first else []
-        self.hints += annotations_beside_clips(root, options, path) if is_first else []
-        if is_first and self.folder.class_folder == 1 and not options.class_folder:
-            self.remarks += check_is_not_above(root, self.folder.rows)
+        self.hints: list[str] = []
+        if not table and not record.rows:
+            self._check_new_folder(dataset)
         self._repair_record(has_table=bool(table))
-        clips, recorded = self.folder.rows, self.record.rows
-        absent = {key for key in self.table if key not in clips and not is_there(root / key)}
-        self.gone = (absent & recorded.keys()) | (self.table.keys() & self.folder.conflicts.keys())
-        absent |= self.gone
-        self.lost = {
-            key: self.table[key] for key in self.table if key in absent and key not in self.gone
-        }
+        self.gone, self.lost = self._find_missing()
         if table and self.lost:
             self.remarks.append(f"Skipped: {describe_missing(table, self.gone)}")
+        absent, known = self.gone | self.lost.keys(), self.table | record.rows
         kept = {key: row for key, row in self.table.items() if key not in absent}
-        arrived = {key: row for key, row in clips.items() if key not in self.table | recorded}
+        arrived = {key: row for key, row in self.folder.rows.items() if key not in known}
         groups = {row.get("group") for row in kept.values()} - {""}
         self.new = arrived | self._returned_clips(groups)
         self.rows = kept | self.new
         self._apply_folders()
         # Remember missing clips, in case they return.
         self.record.add(self.table, self.gone, gone="yes")
+
+    def _check_new_folder(self, dataset: str) -> None:
+        """Before the first table, look for labels that are not read, and for a wrong root."""
+        self.hints += _other_tables(self.root, self.path, self.options, dataset)
+        self.hints += annotations_beside_clips(self.root, self.options, self.path)
+        if self.folder.class_folder == 1 and not self.options.class_folder:
+            self.remarks += check_is_not_above(self.root, self.folder.rows)
+
+    def _find_missing(self) -> tuple[set[str], Rows]:
+        """Return the table's clips that are `gone`, and its rows that are `lost`."""
+        table, clips = self.table, self.folder.rows
+        absent = {key for key in table if key not in clips and not is_there(self.root / key)}
+        gone = (absent & self.record.rows.keys()) | (table.keys() & self.folder.conflicts.keys())
+        return gone, {key: row for key, row in table.items() if key in absent and key not in gone}
 
     def _repair_record(self, has_table: bool) -> None:
         """Repair the split record after the annotation table was deleted or a run was killed."""

@@ -20,6 +20,7 @@ from pipelines.labs.annotations.review_table import CLASSES, REVIEWED, STATUS, e
 from pipelines.labs.annotations.skipped import warn_of_skipped
 from pipelines.labs.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.labs.datasets.csv_adapter import annotated, table_path
+from pipelines.labs.datasets.recordings import Recording
 from pipelines.labs.features.step_source import video_digest
 from pipelines.labs.labelling.review import find_review
 from pipelines.labs.observations.caveats import count_checked_elsewhere, list_detected
@@ -58,28 +59,14 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
     in_training = defaultdict[tuple[str, str], list[Observation]](list)
     for source in dataset.sources.values():
         in_training[_identify(source.name)] += source.observations
-    in_review = {_identify(recording.video) for recording in recordings}
     earlier = [part for part in chain(*in_training.values()) if is_same_entry(part.file, out)]
-    classes = {row.label for recording in recordings for row in recording.observed.rows}
-    for part in earlier:
-        if _identify(part.video) not in in_review or (
-            part.behaviours and classes.isdisjoint(part.behaviours)
-        ):
-            raise ConfigError(
-                f"{out} has labels of {part.video}, from another review. Rename it to keep both, "
-                "or delete it"
-            )
+    _check_same_review(out, earlier, recordings)
     rounds = SearchTable(review).list_earlier() if read_sidecar(review) else {}
     continued = {_name_table(path): is_unedited for path, is_unedited in rounds.items()}
     overlaps = _Overlaps(out, continued)
     parts = (overlaps.resolve(part, in_training[_identify(part.video)]) for part in recordings)
     added, lines = [part for part in parts if part.observed.rows], overlaps.lines
-    trained = {event.label for recording in dataset.recordings for event in recording.events}
-    if new := without_names(sorted({e.label for part in added for e in part.events}), trained):
-        lines.append(
-            f"New to the training data, beside {listed(sorted(trained))}: {listed(new)}. If you "
-            f"renamed a class, do so in the annotations of {options.root} too"
-        )
+    lines += _report_new_classes(added, dataset.recordings, options.root)
     if num_checked := count_checked_elsewhere(list_detected(recordings)):
         lines.append(f"Not added: {num_checked} accepted or corrected events outside the marks")
     if not (added or earlier or overlaps.replaced):
@@ -93,6 +80,33 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
     for table, spans_by_video in overlaps.replaced.items():
         _trim_copy(table, Path(options.root), spans_by_video)
     return lines
+
+
+def _check_same_review(
+    out: Path, earlier: Iterable[Observation], recordings: Sequence[ScoredRecording]
+) -> None:
+    """Refuse to replace a table with labels of other recordings or other classes."""
+    in_review = {_identify(recording.video) for recording in recordings}
+    classes = {row.label for recording in recordings for row in recording.observed.rows}
+    for part in earlier:
+        if _identify(part.video) not in in_review or (
+            part.behaviours and classes.isdisjoint(part.behaviours)
+        ):
+            raise ConfigError(
+                f"{out} has labels of {part.video}, from another review. Rename it to keep both, "
+                "or delete it"
+            )
+
+
+def _report_new_classes(
+    added: Iterable[ScoredRecording], in_training: Iterable[Recording], root: str
+) -> Iterator[str]:
+    trained = {event.label for recording in in_training for event in recording.events}
+    if new := without_names(sorted({e.label for part in added for e in part.events}), trained):
+        yield (
+            f"New to the training data, beside {listed(sorted(trained))}: {listed(new)}. If you "
+            f"renamed a class, do so in the annotations of {root} too"
+        )
 
 
 def _name_table(review: Path) -> str:

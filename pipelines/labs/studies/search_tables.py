@@ -2,7 +2,7 @@
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -277,17 +277,29 @@ def _add_decisions(
 
 def report_edits(review: SearchTable) -> Iterator[str]:
     """Name the edits whose intent is unknown: deleting an animal or class, or renaming a class."""
-    removed, used, marks = list[str](), set[str](), list[Mark]()
-    for name in review.recordings:
-        proposed, events, progress = review.read_corrections(name)
-        used.update(event.label for event in events)
-        marks += progress.marks
+    corrections = {name: review.read_corrections(name) for name in review.recordings}
+    yield from _report_removed_animals(review, corrections)
+    yield from _report_removed_classes(review, corrections.values())
+    yield from _report_edited_rounds(review)
+
+
+def _report_removed_animals(
+    review: SearchTable, corrections: Mapping[str, Corrections]
+) -> list[str]:
+    removed = list[str]()
+    for name, (proposed, events, progress) in corrections.items():
         if (events or progress.marks) and not any(row.lists_subject for row in review.rows[name]):
             animals = sorted({event.subject for event in proposed} - {""})
             gone = without_names(animals, (event.subject for event in events))
             removed += (f"{animal} in {name}" for animal in gone)
-    yield from (f"{review.path}: {text}" for text in on_removed(removed))
+    return [f"{review.path}: {text}" for text in on_removed(removed)]
 
+
+def _report_removed_classes(
+    review: SearchTable, corrections: Collection[Corrections]
+) -> Iterator[str]:
+    used = {event.label for one in corrections for event in one.events}
+    marks = [mark for one in corrections for mark in one.review.marks]
     search = search_path(review.path, review.sidecar)
     command = command_line(["motion", "label", search, "--table", review.path])
     emptied = without_names(review.classes & review.sidecar.proposed_classes, used)
@@ -306,6 +318,8 @@ def report_edits(review: SearchTable) -> Iterator[str]:
             f"of {search}, and run: {command}"
         )
 
+
+def _report_edited_rounds(review: SearchTable) -> Iterator[str]:
     for name, digest in review.sidecar.earlier.items():
         path = review.path.parent / name
         if digest and path != review.path and path.is_file() and file_digest(path) != digest:

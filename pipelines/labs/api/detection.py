@@ -101,15 +101,12 @@ def find_events(
     check_number("bin_seconds", bin_seconds, MIN_BIN_SECONDS)
     criterion, out = make_criterion(min_gap, min_bout), output_path(out, [*ENDINGS, ".mp4"])
     variable_file = make_variable_file(variables)
-    if (variable_file or independent) and (not out or out.suffix == ".mp4"):
-        name = option("variables" if variable_file else "independent")
-        raise ConfigError(f"{name} is for the time budget; give an event file in {option('out')}")
+    if variable_file or independent:
+        _require_budget("variables" if variable_file else "independent", out)
     videos, folder = checked_paths(videos), None
     if not isinstance(model, Model):
         folder, model = Path(model), load_model(model, "cpu")
-    detectors = [member.detector for member in model.members if isinstance(member, Events)]
-    uses_video = all(detector.step_settings.uses_video for detector in detectors)
-    recordings = _without_links(listed_videos(videos, "instead" if uses_video else "also"))
+    recordings = _list_recordings(model, videos)
     search = describe_search(model, recordings, sensitivity, criterion)
     variable_table = VariableTable(variable_file, recordings) if variable_file else None
     _check_independent(independent, model, variable_table)
@@ -140,6 +137,20 @@ def find_events(
     events = events_frame(detections)
     events.attrs["files"] = [*map(str, files)]
     return events
+
+
+def _require_budget(name: str, out: Path | None) -> None:
+    if not out or out.suffix == ".mp4":
+        raise ConfigError(
+            f"{option(name)} is for the time budget; give an event file in {option('out')}"
+        )
+
+
+def _list_recordings(model: Model, paths: Sequence[str]) -> list[str]:
+    """List the recordings to search; for a model without video, track files count too."""
+    detectors = [member.detector for member in model.members if isinstance(member, Events)]
+    uses_video = all(detector.step_settings.uses_video for detector in detectors)
+    return _without_links(listed_videos(paths, "instead" if uses_video else "also"))
 
 
 def _check_independent(independent: str, model: Model, table: VariableTable | None) -> None:

@@ -1,6 +1,6 @@
 """Command: train a classifier of cached features and predict test or validation videos."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -29,6 +29,8 @@ from pipelines.labs.features.motion_grid import SHAPE
 from pipelines.settings.evaluation import ScoredRole
 from pipelines.settings.training import LabelsConfig, ValidationConfig
 from pipelines.settings.values import LEGACY_MOTION_HEIGHT
+
+ByVideo = dict[str, NDArray[np.floating]]  # features by video id
 
 
 class ClassifyVideos(Arguments):
@@ -97,14 +99,7 @@ def classify(
         for video in manifest
         if video.roles.get(args.split) in ("train", "test")
     }
-    volumes = {
-        video.video_id: video.features if args.encoder else video.features.reshape(-1, *SHAPE)
-        for video in read(*args.features)
-        if video.video_id in groups
-    }
-    looks = {video.video_id: video.features for video in read(*args.looks)}
-    if looks:
-        volumes = {key: volume for key, volume in volumes.items() if key in looks}
+    volumes, looks = _read_inputs(args, read, groups)
     held_out = args.validation.fraction if args.role == "validation" else 0.0
     videos = read_labelled_videos(
         args.manifest,
@@ -138,15 +133,7 @@ def classify(
         is_full_band=args.motion_height == LEGACY_MOTION_HEIGHT,
     )
     classifier = fit(args.method, training)
-    predictions = []
-    for key in scored_videos(videos, args.role, args.manifest, args.split):
-        features = FeaturePair(volumes[key], looks[key]) if looks else volumes[key]
-        probabilities = classifier.score(features).probabilities
-        label, predicted = (
-            videos.classes[videos.label[key]],
-            videos.classes[int(probabilities.argmax())],
-        )
-        predictions.append(PredictionRow(key, label, predicted, probabilities.tolist()))
+    predictions = _predict(args, classifier, videos, volumes, looks)
     if args.labels.test_clips:
         log.info("trained on the test videos too, so no accuracy is reported")
     else:
@@ -161,6 +148,38 @@ def classify(
     write_bytes(args.model, packed(arrays, stamp | metadata))
     write_predictions(args.out, predictions, stamp, videos.classes)
     return classifier, videos, pool
+
+
+def _read_inputs(
+    args: ClassifyVideos, read: Callable[..., Iterable[VideoFeatures]], video_ids: Container[str]
+) -> tuple[ByVideo, ByVideo]:
+    """Return the motion features of the videos that have all inputs, and appearance features."""
+    volumes = {
+        video.video_id: video.features if args.encoder else video.features.reshape(-1, *SHAPE)
+        for video in read(*args.features)
+        if video.video_id in video_ids
+    }
+    looks = {video.video_id: video.features for video in read(*args.looks)}
+    if looks:
+        volumes = {key: volume for key, volume in volumes.items() if key in looks}
+    return volumes, looks
+
+
+def _predict(
+    args: ClassifyVideos,
+    classifier: TrainedClassifier,
+    videos: LabelledVideos,
+    volumes: ByVideo,
+    looks: ByVideo,
+) -> list[PredictionRow]:
+    predictions = []
+    for key in scored_videos(videos, args.role, args.manifest, args.split):
+        features = FeaturePair(volumes[key], looks[key]) if looks else volumes[key]
+        probabilities = classifier.score(features).probabilities
+        label = videos.classes[videos.label[key]]
+        predicted = videos.classes[int(probabilities.argmax())]
+        predictions.append(PredictionRow(key, label, predicted, probabilities.tolist()))
+    return predictions
 
 
 def _read_matches(path: Path, wanted: Sequence[str]) -> NDArray[np.float32]:

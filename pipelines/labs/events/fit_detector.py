@@ -112,26 +112,7 @@ def _fit_ensemble(training: TrainingSet, seed: int) -> Fitted:
     keypoints replace the motion features.
     """
     recordings = training.recordings
-    trainers = [
-        SetTrainer(feature_set, training) for feature_set in feature_sets_of(recordings[0].features)
-    ]
-    plain = trainers[0].held_out()
-    mirror = trainers[0].held_out(is_mirrored=True) if training.uses_video else plain
-    qualities = [best_smoothings(training, one.steps)[1] for one in (plain, mirror)]
-    is_mirrored = qualities[1] > qualities[0]
-    motion = mirror if is_mirrored else plain
-    held_out = [motion, *(trainer.held_out(motion=motion) for trainer in trainers[1:])]
-    detection = detection_weights(training, held_out)
-    classification = classification_weights(training, held_out)
-    scorers = [
-        detector.Scorer(trainer.feature_set, *trainer.fit(is_mirrored), *shares)
-        for trainer, *shares in zip(trainers, detection, classification, strict=True)
-        if trainer is trainers[0] or any(shares)
-    ]
-    scores = {
-        number: streaming.weighted([one.steps[number] for one in held_out], detection)
-        for number in plain.steps
-    }
+    scorers, scores, is_mirrored = _fit_regressions(training)
     temporal_network, rescorer = None, None
     if scores and _has_many_events(recordings):
         temporal_network, scores = fit_temporal_network(
@@ -164,6 +145,32 @@ def _fit_ensemble(training: TrainingSet, seed: int) -> Fitted:
         quality,
     )
     return Fitted(fitted, training, scores)
+
+
+def _fit_regressions(
+    training: TrainingSet,
+) -> tuple[list[detector.Scorer], dict[int, FloatArray], bool]:
+    """Return the feature sets' scorers, their joint out-of-fold scores, and whether they mirror."""
+    feature_sets = feature_sets_of(training.recordings[0].features)
+    trainers = [SetTrainer(feature_set, training) for feature_set in feature_sets]
+    plain = trainers[0].held_out()
+    mirror = trainers[0].held_out(is_mirrored=True) if training.uses_video else plain
+    qualities = [best_smoothings(training, one.steps)[1] for one in (plain, mirror)]
+    is_mirrored = qualities[1] > qualities[0]
+    motion = mirror if is_mirrored else plain
+    held_out = [motion, *(trainer.held_out(motion=motion) for trainer in trainers[1:])]
+    detection = detection_weights(training, held_out)
+    classification = classification_weights(training, held_out)
+    scorers = [
+        detector.Scorer(trainer.feature_set, *trainer.fit(is_mirrored), *shares)
+        for trainer, *shares in zip(trainers, detection, classification, strict=True)
+        if trainer is trainers[0] or any(shares)
+    ]
+    scores = {
+        number: streaming.weighted([one.steps[number] for one in held_out], detection)
+        for number in plain.steps
+    }
+    return scorers, scores, is_mirrored
 
 
 def fit_rescorer(training: TrainingSet, seed: int) -> SimilarityClassifier | None:

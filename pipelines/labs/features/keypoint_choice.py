@@ -1,7 +1,7 @@
 """Choose the keypoints that a model is trained on, and record why the others are left out."""
 
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -32,13 +32,7 @@ def choose_keypoints(root: Path, recordings: Sequence["Recording"]) -> KeypointC
         for path, tracked in sorted(tracks.items())
     }
     skeletons = {path: survey.header.skeleton for path, survey in surveys.items()}
-    # By majority, because a tracker may also lock a body part onto one spot in some recording.
-    votes = Counter[str]()
-    for survey in surveys.values():
-        votes.update(
-            {name: 1 if is_static else -1 for name, is_static in survey.static_keypoints().items()}
-        )
-    landmarks = sorted(name for name, balance in votes.items() if balance > 0)
+    landmarks = _find_landmarks(surveys.values())
     visibility = {
         path: pooled_visibility(survey.visibility(landmarks), tracks[path].subjects)
         for path, survey in surveys.items()
@@ -71,6 +65,16 @@ def choose_keypoints(root: Path, recordings: Sequence["Recording"]) -> KeypointC
         unique = survey.header.unique_bodyparts
         left_out |= dict.fromkeys(unique, "DeepLabCut's unique body parts belong to no animal")
     return KeypointChoice(keypoints, tuple(landmarks), left_out, surveys, visibility)
+
+
+def _find_landmarks(surveys: Iterable[Survey]) -> list[str]:
+    """Return the keypoints that are static in most recordings."""
+    # By majority, because a tracker may also lock a body part onto one spot in some recording.
+    votes = Counter[str]()
+    for survey in surveys:
+        for name, is_static in survey.static_keypoints().items():
+            votes[name] += 1 if is_static else -1
+    return sorted(name for name, balance in votes.items() if balance > 0)
 
 
 def pooled_visibility(

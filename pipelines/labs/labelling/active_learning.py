@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 from pipelines.io.arrays import FloatArray
 from pipelines.labs.classifiers.calibration import stated_percent
 from pipelines.labs.classifiers.feature_classifier import (
+    Score,
     TrainedClassifier,
     TrainingVideos,
     held_out_folds,
@@ -125,16 +126,18 @@ def learn(clips: Mapping[int, Described], labels: Mapping[int, str]) -> Learned 
     for clip, score in scores.items():
         best = int(score.probabilities.argmax())
         answers[clip] = Answer(classes[best], stated_percent(float(score.probabilities[best])))
-    if not unlabelled:
-        return Learned(answers, [])
-    order = [*scores]
+    return Learned(answers, _rank_unlabelled(scores, labels) if unlabelled else [])
+
+
+def _rank_unlabelled(scores: Mapping[int, Score], labels: Mapping[int, str]) -> list[int]:
+    clips = [*scores]
     indices = most_useful(
-        np.stack([scores[clip].embedding for clip in order]),
-        np.stack([scores[clip].probabilities for clip in order]),
-        np.array([bool(labels.get(clip)) for clip in order]),
-        len(unlabelled),
+        np.stack([score.embedding for score in scores.values()]),
+        np.stack([score.probabilities for score in scores.values()]),
+        np.array([bool(labels.get(clip)) for clip in clips]),
+        len(clips),
     )
-    return Learned(answers, [order[index] for index in indices])
+    return [clips[index] for index in indices]
 
 
 def change(

@@ -3,7 +3,7 @@
 Shapes: A animals, F frames.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -79,25 +79,18 @@ def read_aligned_tracks(
     _check_has_positions(tracks.boxes[:, frames], path)
     if drops_stray_runs and tracks.points is not None:
         drop_stray_runs(tracks.points, tracks.point_stride, keypoints.names, path, video)
-    stride = tracks.alignment.stride
-    if is_track_file(video):
-        body = body_length(tracks.boxes, size)
-        poses = _poses(tracks, frames, stride or 1, times, body, drops_stray_points)
+    stride = tracks.alignment.stride or 1
+    if is_track_file(video) or (tracks.alignment.unit and not tracks.is_fixed):
+        # The positions can't be located in a frame, so each animal's box is the whole frame.
+        if is_track_file(video):
+            body = body_length(tracks.boxes, size)
+        else:
+            body, is_seen = 1.0, np.isfinite(tracks.boxes[:, frames, 0])
+            _check_length(is_seen.shape[1] * stride, times, path, video)
+            shares = is_seen.sum(axis=1) * stride / times.num_frames
+            remarks += _report_missing(zip(tracks.subjects, shares, strict=True), path, video)
         boxes = np.tile(np.array([0, 0, *size], np.float32), (len(tracks.subjects), 1, 1))
-        return AlignedTracks(tracks.subjects, boxes, True, size, times, remarks, poses)
-    if tracks.alignment.unit and not tracks.is_fixed:
-        # The positions can't be located in the frame, so each animal's box is the whole frame.
-        _check_length(tracks.boxes[:, frames].shape[1] * (stride or 1), times, path, video)
-        is_seen = np.isfinite(tracks.boxes[:, frames, 0])
-        shares = is_seen.sum(axis=1) * (stride or 1) / times.num_frames
-        remarks += (
-            f"{path}: {name or 'the animal'} is missing from the tracks in "
-            f"{100 * (1 - share):.0f} % of the frames of {video.name}; its keypoints are imputed"
-            for name, share in zip(tracks.subjects, shares, strict=True)
-            if 1 - share > MAX_LOST
-        )
-        boxes = np.tile(np.array([0, 0, *size], np.float32), (len(tracks.subjects), 1, 1))
-        poses = _poses(tracks, frames, stride or 1, times, 1.0, drops_stray_points)
+        poses = _poses(tracks, frames, stride, times, body, drops_stray_points)
         return AlignedTracks(tracks.subjects, boxes, True, size, times, remarks, poses)
     scale, offset = _to_pixels(tracks, size, path, video)
     boxes = tracks.boxes[:, frames] * np.tile(scale, 2)
@@ -107,36 +100,57 @@ def read_aligned_tracks(
     if tracks.is_fixed:
         remarks += tracks.box_warnings
         return AlignedTracks(tracks.subjects, boxes, True, size, times, remarks)
-    _check_length(boxes.shape[1] * (stride or 1), times, path, video)
+    _check_length(boxes.shape[1] * stride, times, path, video)
     changes = sample_changes(video, times)
-    # Only Ultralytics skips frames without recording the stride.
-    if tracks.is_relative and not stride:
-        stride = _guess_stride(boxes, size, times, changes)
-        if stride > 1:
-            remarks.append(
-                f"{path}: the {boxes.shape[1]} tracked frames are spread over the "
-                f"{times.num_frames} frames of {video.name}, assuming vid_stride={stride}. To "
-                f"confirm or correct that, {settings_hint(video, stride=stride)}"
+    if not tracks.alignment.stride:
+        # Only Ultralytics skips frames without recording the stride.
+        guess = _guess_stride(boxes, size, times, changes) if tracks.is_relative else None
+        remarks += _report_unstated_stride(guess, boxes.shape[1], times, path, video)
+        stride = guess or 1
+    boxes = _in_every_frame(boxes, stride, times, is_last_of_stride=tracks.is_relative)
+    body = body_length(boxes, size)
+    remarks += _report_off_motion(share_on_motion(boxes, body, size, changes), path, video)
+    if poses := _poses(tracks, frames, stride, times, body, drops_stray_points):
+        poses.points[:] *= scale
+        poses.points[:] += offset
+    return AlignedTracks(tracks.subjects, boxes, False, size, times, remarks, poses)
+
+
+def _report_missing(shares: Iterable[tuple[str, float]], path: Path, video: Path) -> Iterator[str]:
+    """Warn of the animals that are seen in too small a share of the frames."""
+    for name, share in shares:
+        if 1 - share > MAX_LOST:
+            yield (
+                f"{path}: {name or 'the animal'} is missing from the tracks in "
+                f"{100 * (1 - share):.0f} % of the frames of {video.name}; its keypoints are "
+                "imputed"
             )
-    boxes = _in_every_frame(boxes, stride or 1, times, is_last_of_stride=tracks.is_relative)
-    if not stride and 1.9 * boxes.shape[1] < times.num_frames:
-        remarks.append(
-            f"{path} ends after {boxes.shape[1]} of the {times.num_frames} frames of {video.name}. "
+
+
+def _report_unstated_stride(
+    guess: int | None, num_tracked: int, times: FrameTimes, path: Path, video: Path
+) -> Iterator[str]:
+    if guess and guess > 1:
+        yield (
+            f"{path}: the {num_tracked} tracked frames are spread over the {times.num_frames} "
+            f"frames of {video.name}, assuming vid_stride={guess}. To confirm or correct that, "
+            f"{settings_hint(video, stride=guess)}"
+        )
+    elif not guess and 1.9 * num_tracked < times.num_frames:
+        yield (
+            f"{path} ends after {num_tracked} of the {times.num_frames} frames of {video.name}. "
             f"If only every Nth frame was tracked, {settings_hint(video, stride='N')}"
         )
-    body = body_length(boxes, size)
-    share = share_on_motion(boxes, body, size, changes)
+
+
+def _report_off_motion(share: float | None, path: Path, video: Path) -> Iterator[str]:
     if share is not None and share < MIN_ON_MOTION:
-        remarks.append(
+        yield (
             f"{path}: the boxes don't follow the motion in {video.name} ({100 * share:.0f} % of "
             "those sampled contain motion); check them with `motion label`. They may be the "
             "tracks of another video, or of a trimmed copy. For a cropped, resized or subsampled "
             f"copy, {settings_hint(video, offset_x='X', offset_y='Y', scale='S', stride='N')}"
         )
-    if poses := _poses(tracks, frames, stride or 1, times, body, drops_stray_points):
-        poses.points[:] *= scale
-        poses.points[:] += offset
-    return AlignedTracks(tracks.subjects, boxes, False, size, times, remarks, poses)
 
 
 def _frame_size(video: Path) -> IntArray:

@@ -46,40 +46,18 @@ def numbered_columns(titles: Sequence[str]) -> list[str]:
 
 def plain_columns(titles: Sequence[str]) -> Columns:
     """Assign lower-case titles to their roles; raise a ValueError if they are ambiguous."""
-    has_boxes = {*SIDES} <= {*titles}
-    pairs = [] if has_boxes else [*dict.fromkeys(titles[x][:-1] for x in point_columns(titles))]
+    used = {*SYNONYMS, *INSTANCE_SCORES}
+    of_rows = _confidences("", titles)
+    if {*SIDES} <= {*titles}:
+        return Columns([], of_rows, used.union(SIDES, of_rows), bool(of_rows))
+    pairs = [*dict.fromkeys(titles[x][:-1] for x in point_columns(titles))]
     prefixes = [prefix for prefix in pairs if _is_position(prefix, titles)]
-    numbered = [] if has_boxes else numbered_columns(titles)
-    if "subject" not in titles:
-        numbered += _possible_animals(prefixes)
-    if numbered:
-        raise ValueError(
-            f"the columns {listed(numbered, 4)}, which could be of several animals or of the "
-            f"keypoints of one. {LAYOUT}"
-        )
-    if not (prefixes or has_boxes):
-        raise ValueError(f"{pairs[0]}x, which belongs to a rotation or another vector. {LAYOUT}")
-    # TRex writes its position as "X (cm)", and a direction as midline_x.
-    if unread := [
-        name for name in titles if re.match(r"x ?[#(]", name) and prefixes and all(prefixes)
-    ]:
-        raise ValueError(f"both {unread[0]} and {prefixes[0]}x. {LAYOUT}")
-    axes = "xyz" if all(f"{prefix}z" in titles for prefix in prefixes) else "xy"
-    points = [
-        Point(prefix[:-1], [prefix + axis for axis in axes], _confidences(prefix[:-1], titles))
-        for prefix in prefixes
-    ]
+    _check_unambiguous(titles, pairs, prefixes)
+    points = _points(prefixes, titles)
     of_points = {name for point in points for name in point.confidences}
     # Next to keypoints, `score` is SLEAP's score of the instance, which has no fixed range.
-    of_rows = [
-        name
-        for name in _confidences("", titles)
-        if not of_points and (has_boxes or name != "score")
-    ]
-    used = {*SYNONYMS, *INSTANCE_SCORES, *of_points, *of_rows}
-    if has_boxes:
-        used.update(SIDES)
-    used.update(*(point.axes for point in points))
+    of_rows = [] if of_points else [name for name in of_rows if name != "score"]
+    used.update(of_points, of_rows, *(point.axes for point in points))
     legacy = {
         prefix + word
         for prefix in pairs
@@ -88,6 +66,32 @@ def plain_columns(titles: Sequence[str]) -> Columns:
     return Columns(
         points, of_rows, used, prefixes != pairs or bool({*of_points, *of_rows} - legacy)
     )
+
+
+def _check_unambiguous(titles: Sequence[str], pairs: Sequence[str], prefixes: list[str]) -> None:
+    """Check the prefixes of all x and y columns (`pairs`), and those that are of positions."""
+    numbered = numbered_columns(titles)
+    if "subject" not in titles:
+        numbered += _possible_animals(prefixes)
+    if numbered:
+        raise ValueError(
+            f"the columns {listed(numbered, 4)}, which could be of several animals or of the "
+            f"keypoints of one. {LAYOUT}"
+        )
+    if not prefixes:
+        raise ValueError(f"{pairs[0]}x, which belongs to a rotation or another vector. {LAYOUT}")
+    # TRex writes its position as "X (cm)", and a direction as midline_x.
+    unread = [name for name in titles if re.match(r"x ?[#(]", name)]
+    if unread and all(prefixes):
+        raise ValueError(f"both {unread[0]} and {prefixes[0]}x. {LAYOUT}")
+
+
+def _points(prefixes: Sequence[str], titles: Sequence[str]) -> list[Point]:
+    axes = "xyz" if all(f"{prefix}z" in titles for prefix in prefixes) else "xy"
+    return [
+        Point(prefix[:-1], [prefix + axis for axis in axes], _confidences(prefix[:-1], titles))
+        for prefix in prefixes
+    ]
 
 
 def _is_position(prefix: str, titles: Sequence[str]) -> bool:

@@ -86,33 +86,38 @@ def _read_settings(video: Path) -> tuple[dict[str, float], str]:
     path, table = settings_table(video)
     if table is None:
         return {}, ""
+    columns = _numeric_columns(path, table)
+    names = {"", *names_of_video((row.values["video"] for row in table.rows), video, path)}
+    rows = [row for row in table.rows if row.values["video"] in names]
+    settings, unit = {}, ""
+    for line, cells in sorted(rows, key=lambda row: bool(row.values["video"])):
+        unit = cells.get("unit") or unit
+        for name in columns:
+            if not math.isnan(value := _parse_setting(name, cells[name], path, line)):
+                settings[name] = value
+    return settings, "" if unit.casefold() in PIXELS else unit
+
+
+def _numeric_columns(path: Path, table: Table) -> list[str]:
     columns = [name for name in table.columns if name != "video" and name[0] != "\t"]
     if unknown := [name for name in columns if name not in Alignment._fields]:
         raise DatasetError(
             f"{path}: expected the columns video, {', '.join(Alignment._fields)}, found "
             f"{unknown[0]}{did_you_mean(unknown[0], Alignment._fields)}"
         )
-    names = {"", *names_of_video((row.values["video"] for row in table.rows), video, path)}
-    rows = [row for row in table.rows if row.values["video"] in names]
-    settings, unit = {}, ""
-    for line, cells in sorted(rows, key=lambda row: bool(row.values["video"])):
-        unit = cells.get("unit") or unit
-        for name in (name for name in columns if name != "unit"):
-            (value,) = parse_numbers([cells[name]], path, [line], name).tolist()
-            if math.isnan(value):
-                continue
-            is_valid = {
-                "scale": value > 0,
-                "fps": value > 0,
-                "stride": value >= 1 and value.is_integer(),
-            }
-            if not (is_valid.get(name, True) and abs(value) < 1e6):
-                raise DatasetError(
-                    f"{path} line {line}: expected offsets in px, a positive scale and fps, and an "
-                    f"integer stride of at least 1, found {name} {cells[name]}"
-                )
-            settings[name] = value
-    return settings, "" if unit.casefold() in PIXELS else unit
+    return [name for name in columns if name != "unit"]
+
+
+def _parse_setting(name: str, text: str, path: Path, line: int) -> float:
+    """Return a cell's number, or NaN for an empty cell."""
+    value = float(parse_numbers([text], path, [line], name)[0])
+    is_valid = {"scale": value > 0, "fps": value > 0, "stride": value >= 1 and value.is_integer()}
+    if math.isnan(value) or (is_valid.get(name, True) and abs(value) < 1e6):
+        return value
+    raise DatasetError(
+        f"{path} line {line}: expected offsets in px, a positive scale and fps, and an integer "
+        f"stride of at least 1, found {name} {text}"
+    )
 
 
 def _tracked_fps(tracks: Path) -> float:

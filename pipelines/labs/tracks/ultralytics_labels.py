@@ -3,9 +3,8 @@
 import re
 from collections import defaultdict
 from collections.abc import Generator, Mapping, Sequence
-from itertools import chain
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -21,6 +20,17 @@ from pipelines.labs.tracks.tracks import (
 )
 
 _ULTRALYTICS_FILE = re.compile(r"(.+)_(\d+)\.txt")
+
+
+class _Line(NamedTuple):
+    frame: int
+    cells: list[str]  # the first is the class
+
+
+class _Detection(NamedTuple):
+    frame: int
+    values: list[str]  # the cells between the class and the track id
+    track_id: str = ""
 
 
 def ultralytics_files(folder: Path) -> Mapping[str, dict[int, Path]]:
@@ -53,46 +63,56 @@ def read_labels(by_video: Mapping[str, dict[int, Path]], request: Request) -> Tr
     """
     folder, video, _, keypoints = request
     lines = [
-        (frame - 1, line.split())
+        _Line(frame - 1, line.split())
         for frame, path in sorted(by_video[video.stem].items())
         for line in path.read_text(encoding="utf-8").splitlines()
         if line.strip()
     ]
-    lengths = {len(cells) for _, cells in lines}
-    is_polygon = min(lengths) > 6 and (
-        max(lengths) - min(lengths) > 1
-        or folder.parent.parent.name in ("segment", "obb")
-        or all(_is_rotated_box(cells) for _, cells in lines)
-    )
-    # Drop boxes without a track id, whose lines are shorter. Polygon lines vary in length anyway.
-    lines = [line for line in lines if is_polygon or len(line[1]) == max(lengths)]
-    with_id = [line for line in lines if re.fullmatch(r"[1-9]\d*", line[1][-1])]
-    has_ids = max(lengths) > 5 and len(with_id) >= len(lines) * (0.5 if is_polygon else 1)
-    num_id_cells = 1 if has_ids else 0
-    lines = with_id if has_ids else lines
-    frames = [frame for frame, _ in lines]
-    if not has_ids and len({*frames}) < len(frames):
-        raise ValueError("several boxes in a frame without tracks; use `yolo track`")
+    is_polygon = _are_polygons(lines, folder)
+    detections = _split_off_ids(lines, is_polygon)
+    frames, subjects = [one.frame for one in detections], [one.track_id for one in detections]
     if is_polygon:
-        # A leftover value after the (x, y) pairs is the confidence.
-        polygons = (cells[1:][: (len(cells) - 1 - num_id_cells) // 2 * 2] for _, cells in lines)
-        corners = (np.array(polygon, np.float32).reshape(-1, 2) for polygon in polygons)
-        boxes = np.array([[*chain(xy.min(axis=0), xy.max(axis=0))] for xy in corners], np.float32)
+        boxes = np.array([_box_around(one.values) for one in detections], np.float32)
     else:
-        values = np.array([cells[1:5] for _, cells in lines], np.float32)
+        values = np.array([one.values[:4] for one in detections], np.float32)
         boxes = boxes_at(values[:, :2], values[:, 2:])
-    subjects = [cells[-1] if has_ids else "" for _, cells in lines]
     tracks = by_row(folder, subjects, frames, boxes)
     # A single value after the box is its confidence.
-    if not is_polygon and max(lengths) - num_id_cells > 6:
-        values = np.array(
-            [cells[5 : max(lengths) - num_id_cells] for _, cells in lines], np.float32
-        )
+    if not is_polygon and len(detections[0].values) > 5:
+        values = np.array([one.values[4:] for one in detections], np.float32)
         points = _ultralytics_points(values, boxes)
         animals = [*map(tracks.subjects.index, subjects)]
         for name, positions in zip(numbered(len(points)), points, strict=True):
             keypoints.add(name, animals, frames, positions)
     return tracks._replace(is_relative=True)
+
+
+def _are_polygons(lines: Sequence[_Line], folder: Path) -> bool:
+    lengths = {len(line.cells) for line in lines}
+    return min(lengths) > 6 and (
+        max(lengths) - min(lengths) > 1
+        or folder.parent.parent.name in ("segment", "obb")
+        or all(_is_rotated_box(line.cells) for line in lines)
+    )
+
+
+def _split_off_ids(lines: Sequence[_Line], is_polygon: bool) -> list[_Detection]:
+    """Return the detections that have a track id, or all if nothing was tracked."""
+    length = max(len(line.cells) for line in lines)
+    # Drop boxes without a track id, whose lines are shorter. Polygon lines vary in length anyway.
+    lines = [line for line in lines if is_polygon or len(line.cells) == length]
+    with_id = [line for line in lines if re.fullmatch(r"[1-9]\d*", line.cells[-1])]
+    if length > 5 and len(with_id) >= len(lines) * (0.5 if is_polygon else 1):
+        return [_Detection(frame, cells[1:-1], cells[-1]) for frame, cells in with_id]
+    if len({line.frame for line in lines}) < len(lines):
+        raise ValueError("several boxes in a frame without tracks; use `yolo track`")
+    return [_Detection(frame, cells[1:]) for frame, cells in lines]
+
+
+def _box_around(polygon: Sequence[str]) -> FloatArray:
+    # A leftover value after the (x, y) pairs is the confidence.
+    corners = np.array(polygon[: len(polygon) // 2 * 2], np.float32).reshape(-1, 2)
+    return np.concatenate([corners.min(axis=0), corners.max(axis=0)])
 
 
 def _ultralytics_points(values: FloatArray, boxes: FloatArray) -> FloatArray:

@@ -311,29 +311,46 @@ def encoded(text: str, encoding: str = "utf-8") -> bytes:
 def _find_header(lines: Sequence[str], needed: Sequence[str], names: Names) -> _Header:
     """Find the header: the first row with all needed columns, else with some, else row 1."""
     stated = re.match(r"\"?sep=(.)", lines[0], re.IGNORECASE) if lines else None
-    separators = dict.fromkeys([*(stated[1] if stated else ""), *SEPARATORS])
+    separators = [*dict.fromkeys([*(stated[1] if stated else ""), *SEPARATORS])]
+    head = {number: line for number, line in enumerate(lines[:MAX_ABOVE]) if line.strip()}
+    if needed and (header := _complete_header(head, separators, needed, names)):
+        return header
+    if stated:
+        del head[0]
+    return _likeliest_header(head, separators, needed, names)
+
+
+def _complete_header(
+    head: Mapping[int, str], separators: Sequence[str], needed: Sequence[str], names: Names
+) -> _Header | None:
+    """Return the first line with all needed columns, even if a spreadsheet put them in one cell."""
 
     def has_needed(line: str, separator: str) -> bool:
         return {*needed} <= {*names(_split(line, separator))}
 
-    head = [number for number, line in enumerate(lines[:MAX_ABOVE]) if line.strip()]
-    for number in head if needed else ():
+    for number, line in head.items():
         for outer in separators:
-            first, *rest = _split(lines[number], outer) or [""]
+            first, *rest = _split(line, outer) or [""]
             if rest and {*names(rest)} <= {"", *needed}:
                 for separator in separators:
                     if separator in first and has_needed(first, separator):
                         return _Header(number, separator, outer)
         for separator in separators:
-            if has_needed(lines[number], separator):
+            if has_needed(line, separator):
                 return _Header(number, separator)
-    if stated:
-        del head[0]
-    rows = [(number, delimiter) for number in head for delimiter in separators]
-    split = [row for row in rows if len(_split(lines[row[0]], row[1])) > 1]
-    partial_matches = [row for row in split if {*needed} & {*names(_split(lines[row[0]], row[1]))}]
-    top = [row for row in split if row[0] == rows[0][0]]
-    return _Header(*[*partial_matches, *top, (rows[0][0] if rows else 0, ",")][0])
+    return None
+
+
+def _likeliest_header(
+    head: Mapping[int, str], separators: Sequence[str], needed: Sequence[str], names: Names
+) -> _Header:
+    """Return the first line of several cells with a needed column, or else the first line."""
+    cells = {_Header(n, sep): _split(line, sep) for n, line in head.items() for sep in separators}
+    candidates = [header for header in cells if len(cells[header]) > 1]
+    with_needed = [header for header in candidates if {*needed} & {*names(cells[header])}]
+    first = min(head, default=0)
+    in_first_line = [header for header in candidates if header.line == first]
+    return [*with_needed, *in_first_line, _Header(first, ",")][0]
 
 
 def _split(line: str, separator: str) -> list[str]:

@@ -12,7 +12,7 @@ import json
 import math
 import zlib
 from collections import Counter, defaultdict, deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import pairwise
@@ -194,36 +194,48 @@ def to_annotations(
     )
     observations, problems, remarks = [], [*problems], [*remarks]
     for session in sessions:
-        location, name, videos, session_events, parts, remedy = session
-        by_video, outside = defaultdict(list), []
-        for event in session_events:
-            if not (pieces := within_videos(event.start, event.end, videos)):
-                outside.append(event)
-            for video, start, end in pieces:
-                by_video[video].append(event._replace(start=start, end=end))
-        spans = defaultdict(list, {part.video: [*part.intervals] for part in parts})
-        clipped = [e for v in by_video for e in by_video[v] if within([e], spans[v], True) != [e]]
-        if outside:
-            problems.append(
-                f"{location}: expected events between {videos[0].begin:g} and {videos[-1].end:g} "
-                f"s, the time range of its videos, found {outside[0].label} at "
-                f"{outside[0].start:g} s. {len(outside)} of {len(session_events)} events are left "
-                f"out; {remedy}"
-            )
-        if clipped:
-            remarks.append(
-                f"{location}: {len(clipped)} of {len(session_events)} events extend outside the "
-                "observation's time interval and are clipped to it"
-            )
-        if outside and len(outside) == len(session_events):
+        by_video, outside = _split_by_video(session)
+        problems += _report_outside(session, outside)
+        remarks += _report_clipped(session, by_video)
+        if outside and len(outside) == len(session.events):
             continue
         for part in _as_chapters(session):
-            one = part._replace(events=by_video.pop(part.video, []), name=name, scheme=scheme)
-            has_gaps = part.has_gaps or bool(outside)
+            events, has_gaps = by_video.pop(part.video, []), part.has_gaps or bool(outside)
+            one = part._replace(events=events, name=session.name, scheme=scheme)
             observations.append(one._replace(has_gaps=has_gaps, has_modifiers=True))
     if problems and not observations:
         raise DatasetError(problems[0])
     return Annotations(_with_presumed(observations, scheme.subjects), [*problems, *remarks])
+
+
+def _split_by_video(session: Session) -> tuple[dict[str, list[Event]], list[Event]]:
+    """Return each video's events in its own time, and the events that are outside all videos."""
+    by_video, outside = defaultdict(list), []
+    for event in session.events:
+        if not (pieces := within_videos(event.start, event.end, session.videos)):
+            outside.append(event)
+        for video, start, end in pieces:
+            by_video[video].append(event._replace(start=start, end=end))
+    return by_video, outside
+
+
+def _report_outside(session: Session, outside: Sequence[Event]) -> Iterator[str]:
+    if outside:
+        yield (
+            f"{session.location}: expected events between {session.videos[0].begin:g} and "
+            f"{session.videos[-1].end:g} s, the time range of its videos, found "
+            f"{outside[0].label} at {outside[0].start:g} s. {len(outside)} of "
+            f"{len(session.events)} events are left out; {session.remedy}"
+        )
+
+
+def _report_clipped(session: Session, by_video: Mapping[str, Sequence[Event]]) -> Iterator[str]:
+    spans = defaultdict(list, {part.video: [*part.intervals] for part in session.parts})
+    if clipped := [e for v in by_video for e in by_video[v] if within([e], spans[v], True) != [e]]:
+        yield (
+            f"{session.location}: {len(clipped)} of {len(session.events)} events extend outside "
+            "the observation's time interval and are clipped to it"
+        )
 
 
 def _as_chapters(session: Session) -> Sequence[Observation]:
@@ -348,14 +360,7 @@ def _read_session(
     location: str, name: str, observation: Mapping[str, Any], states: frozenset[str]
 ) -> Session:
     info = observation.get("media_info") or {}
-    has_video = info.get("hasVideo", {})
-    # If BORIS has several media players, assign the events to the first that shows video.
-    players = [
-        player
-        for player, files in observation["file"].items()
-        if any(has_video.get(file, True) for file in files)
-    ]
-    player = players[0] if players else "1"
+    player = _first_video_player(observation, info)
     names = observation["file"][player]
     lengths = info.get("length", {})
     played = end_to_end(names, [float(lengths.get(name) or 0) for name in names])
@@ -364,12 +369,36 @@ def _read_session(
             f"{location}: expected videos and their durations, found no duration for "
             f"{listed(names) or 'any video'}; in BORIS, edit the observation and save the project"
         )
+    videos = _place_on_clock(location, observation, info, player, played)
+    parts = _observed_parts(location, observation, lengths, played)
+    return Session(location, name, videos, _events(location, observation["events"], states), parts)
+
+
+def _first_video_player(observation: Mapping[str, Any], info: Mapping[str, Any]) -> str:
+    """Return the first of BORIS's media players that shows video; the events are assigned to it."""
+    has_video = info.get("hasVideo", {})
+    players = [
+        player
+        for player, files in observation["file"].items()
+        if any(has_video.get(file, True) for file in files)
+    ]
+    return players[0] if players else "1"
+
+
+def _place_on_clock(
+    location: str,
+    observation: Mapping[str, Any],
+    info: Mapping[str, Any],
+    player: str,
+    played: Sequence[PlacedVideo],
+) -> list[PlacedVideo]:
+    """Shift a player's videos by the observation's time offset, or to their creation dates."""
     offset = float(observation.get("time offset") or 0)
     if player != "1":  # player 1 is the reference for synchronisation
         offset += float(info.get("offset", {}).get(player) or 0)
     videos = [shifted(video, offset) for video in played]
     if observation.get("media_creation_date_as_offset"):
-        dates = [float(info["media_creation_time"][name]) for name in names]
+        dates = [float(info["media_creation_time"][video.video]) for video in played]
         dated = [
             shifted(video, date - begin)
             for video, date, (_, begin, _) in zip(videos, dates, played, strict=True)
@@ -378,7 +407,16 @@ def _read_session(
         placements = dated, [*map(shifted, videos, dates)]
         fits = partial(_num_matching_frames, observation["events"], info.get("fps", {}))
         videos = _sorted_by_date(location, max(placements, key=fits))
+    return videos
 
+
+def _observed_parts(
+    location: str,
+    observation: Mapping[str, Any],
+    lengths: Mapping[str, Any],
+    played: Sequence[PlacedVideo],
+) -> list[Observation]:
+    """Return the part of each video that is inside the observation's time interval."""
     start, end = observation.get("observation time interval") or (0, 0)
     variables = observation.get("independent_variables") or {}
     subjects = listed_subjects(variables)
@@ -395,7 +433,7 @@ def _read_session(
             f"{location}: expected a time interval within its videos, found one from {start:g} s; "
             "in BORIS, edit the observation. The interval does not include the time offset"
         )
-    return Session(location, name, videos, _events(location, observation["events"], states), parts)
+    return parts
 
 
 def _num_matching_frames(

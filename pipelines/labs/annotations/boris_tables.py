@@ -259,10 +259,7 @@ def _videos(
     file: EventFile, location: str, rows: Rows, above: Mapping[str, Sequence[str]]
 ) -> tuple[list[PlacedVideo], str]:
     """Return an observation's videos on its timeline, and advice if a duration is missing."""
-    first = rows[0]
-    names = _first_player(first.get("Source", "")) or above.get("Player #1") or []
-    names = names or [*dict.fromkeys(_video_of(row) for row in sorted(rows, key=_time))]
-    names = [name for name in names if name not in _NO_VIDEO]
+    first, names = rows[0], _video_names(rows, above)
     if not names or first.get("Observation type", "").startswith(("Live", "From")):
         return [], ""
     lengths = _lengths(first, location)
@@ -278,19 +275,31 @@ def _videos(
         end = max(times, default=0.0) + 1e-4  # the end is exclusive, so pass the last event
         videos[-1] = videos[-1]._replace(end=end)
         return videos, f"the table lacks the length of {last}: use the project file instead"
+    return _align_by_frames(location, rows, videos, has_offset=bool(offset)), ""
+
+
+def _video_names(rows: Rows, above: Mapping[str, Sequence[str]]) -> list[str]:
+    names = _first_player(rows[0].get("Source", "")) or above.get("Player #1")
+    names = names or [*dict.fromkeys(_video_of(row) for row in sorted(rows, key=_time))]
+    return [name for name in names if name not in _NO_VIDEO]
+
+
+def _align_by_frames(
+    location: str, rows: Rows, videos: list[PlacedVideo], has_offset: bool
+) -> list[PlacedVideo]:
+    """Shift the videos if event times include a creation date, or an offset that is not stated."""
     is_outside = not any(videos[0].begin <= _time(row) < videos[-1].end for row in rows)
-    if is_outside or not offset:
-        # Event times may include the video's creation date, or a time offset that the table omits.
-        begins = _begins_by_frames(rows, names)
-        shifts = [begins.get(video, begin) - begin for video, begin, _ in videos]
-        if max(map(abs, shifts)) > SLACK_SECONDS:
-            if len(videos) > 1 and not is_outside:
-                raise DatasetError(
-                    f"{location}: expected the time offset, which this version of BORIS does not "
-                    "export; use the project file instead of the table"
-                )
-            videos = [*map(shifted, videos, shifts)]
-    return videos, ""
+    if has_offset and not is_outside:
+        return videos
+    begins = _begins_by_frames(rows, [placed.video for placed in videos])
+    shifts = [begins.get(video, begin) - begin for video, begin, _ in videos]
+    is_shifted = max(map(abs, shifts)) > SLACK_SECONDS
+    if is_shifted and len(videos) > 1 and not is_outside:
+        raise DatasetError(
+            f"{location}: expected the time offset, which this version of BORIS does not export; "
+            "use the project file instead of the table"
+        )
+    return [*map(shifted, videos, shifts)] if is_shifted else videos
 
 
 def _begins_by_frames(rows: Rows, names: Sequence[str]) -> dict[str, float]:

@@ -72,19 +72,26 @@ def current_subjects(recordings: Mapping[str, Names]) -> tuple[dict[str, list[st
     # One renaming of the whole table also applies where an animal has no events.
     is_uniform = len(former) == len(new) and former.isdisjoint({"", *used})
     is_uniform &= any(names.new == new for names in recordings.values())
-    doubtful, removed = [], []
     for video, names in recordings.items():
         if is_uniform and former <= {*names.searched}:
             subjects[video] = [*without_names(subjects[video], [*former, *new]), *new]
+    return subjects, _report_edited_subjects(recordings, subjects, is_any_renamed=bool(former))
+
+
+def _report_edited_subjects(
+    recordings: Mapping[str, Names], subjects: Mapping[str, list[str]], is_any_renamed: bool
+) -> list[str]:
+    doubtful, removed = [], []
+    for video, names in recordings.items():
         inactive = without_names(subjects[video], names.used)
-        if len(subjects[video]) != len(names.searched) or (former and inactive):
+        if len(subjects[video]) != len(names.searched) or (is_any_renamed and inactive):
             doubtful.append(f"{video} ({listed([s or 'no name' for s in subjects[video]], 5)})")
         removed += [f"{name} in {video}" for name in names.gone if names.used and name in inactive]
     remark = (
         f"the subjects were edited, and these count as observed: {listed(doubtful, 5)}. To correct "
         "that, give each animal of a recording a row with label nothing and no times"
     )
-    return subjects, [remark, *on_removed(removed)] if doubtful else on_removed(removed)
+    return [remark, *on_removed(removed)] if doubtful else on_removed(removed)
 
 
 def _subjects_of(names: Names) -> list[str]:

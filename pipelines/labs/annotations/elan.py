@@ -230,27 +230,41 @@ def _spans(document: Element) -> dict[Element, Span]:
     by_tier: dict[str | None, dict[str, Span]] = {}
     for tier in _parents_first(document.findall("TIER")):
         aligned = tier.findall(f"ANNOTATION/{_WITH_TIMES}")
-        slots = [(one.get("TIME_SLOT_REF1", ""), one.get("TIME_SLOT_REF2", "")) for one in aligned]
-        for chain in _chains(slots, [start for start, _ in slots if start in times], times):
-            if len(chain) > 2 and chain[-1] in times:
-                pieces = _equal_parts((times[chain[0]], times[chain[-1]]), len(chain) - 1)
-                times |= {slot: start for slot, (start, _) in zip(chain, pieces, strict=False)}
-        for one, (start, end) in zip(aligned, slots, strict=True):
-            if start in times and end in times:
-                spans[one] = times[start], times[end]
-
         references = tier.findall(f"ANNOTATION/{_PART}")
-        parts = {one.get("ANNOTATION_ID", f"#{n}"): one for n, one in enumerate(references)}
-        links = [(one.get("PREVIOUS_ANNOTATION", ""), name) for name, one in parts.items()]
-        first_parts = [name for previous, name in links if previous not in parts]
         parents = ChainMap(by_tier.get(tier.get("PARENT_REF"), {}), by_id)
-        for names in _chains(links, first_parts):
-            if span := parents.get(parts[names[0]].get("ANNOTATION_REF", "")):
-                pieces = _equal_parts(span, len(names))
-                spans |= {parts[name]: piece for name, piece in zip(names, pieces, strict=True)}
+        spans |= _aligned_spans(aligned, times) | _reference_spans(references, parents)
         timed = [one for one in (*aligned, *references) if one in spans]
         by_tier[tier.get("TIER_ID")] = {one.get("ANNOTATION_ID", ""): spans[one] for one in timed}
         by_id |= by_tier[tier.get("TIER_ID")]
+    return spans
+
+
+def _aligned_spans(annotations: Sequence[Element], times: dict[str, float]) -> dict[Element, Span]:
+    """Look up the spans of a tier's time slots, after adding the unaligned slots to `times`."""
+    slots = [(one.get("TIME_SLOT_REF1", ""), one.get("TIME_SLOT_REF2", "")) for one in annotations]
+    for chain in _chains(slots, [start for start, _ in slots if start in times], times):
+        if len(chain) > 2 and chain[-1] in times:
+            pieces = _equal_parts((times[chain[0]], times[chain[-1]]), len(chain) - 1)
+            times |= {slot: start for slot, (start, _) in zip(chain, pieces, strict=False)}
+    return {
+        one: (times[start], times[end])
+        for one, (start, end) in zip(annotations, slots, strict=True)
+        if start in times and end in times
+    }
+
+
+def _reference_spans(
+    annotations: Sequence[Element], parents: Mapping[str, Span]
+) -> dict[Element, Span]:
+    """Divide each parent's span among the annotations of a tier that refer to it."""
+    parts = {one.get("ANNOTATION_ID", f"#{n}"): one for n, one in enumerate(annotations)}
+    links = [(one.get("PREVIOUS_ANNOTATION", ""), name) for name, one in parts.items()]
+    first_parts = [name for previous, name in links if previous not in parts]
+    spans: dict[Element, Span] = {}
+    for names in _chains(links, first_parts):
+        if span := parents.get(parts[names[0]].get("ANNOTATION_REF", "")):
+            pieces = _equal_parts(span, len(names))
+            spans |= {parts[name]: piece for name, piece in zip(names, pieces, strict=True)}
     return spans
 
 

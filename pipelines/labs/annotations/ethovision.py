@@ -62,16 +62,25 @@ def find_trial(sheet: Sheet) -> Trial | None:
         return Trial(properties, Log(sheet, header, {}))
     if log := find_log(sheet._replace(head=[header, *rows])):
         return Trial(properties, log)
+    layout = _raw_data_layout(sheet, header, rows, times)
+    return Trial(properties, layout) if layout else None
+
+
+def _raw_data_layout(
+    sheet: Sheet, header: Row, rows: Sequence[Row], times: int
+) -> FrameLayout | None:
+    """Find the manually scored columns: the binary ones that EthoVision has not computed."""
     titles = [_GROUP.sub("", unicodedata.normalize("NFKC", text)) for text in header.cells]
     titles[times] = "time_s"
-    others = [n for n, text in enumerate(cells[index]) if text and not text.endswith(" time")]
+    cells = map(str.casefold, header.cells)
+    others = [n for n, text in enumerate(cells) if text and not text.endswith(" time")]
     flags = {n: [flag_of(row.cells[n]) for row in rows] for n in others}
     binary = [n for n in others if flags[n].count(None) < 0.1 * len(rows)]
     labels = [n for n in binary if not _COMPUTED.match(titles[n])]
     ignored = [titles[n] for n in flags if n not in labels]
     header = Row(header.line, titles)
     layout = FrameLayout(sheet, header, {"time": times}, labels, ignored, is_declared=True)
-    return Trial(properties, layout) if labels else None
+    return layout if labels else None
 
 
 def _read(trial: Trial) -> Annotations:

@@ -3,7 +3,8 @@
 import math
 import re
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.csv_rows import CsvRow, Row, Sheet
@@ -15,6 +16,7 @@ from pipelines.labs.annotations.observation import Annotations, Observation
 from pipelines.labs.annotations.sheets import header_indices, sheet_format
 from pipelines.labs.annotations.table_names import recording_name
 from pipelines.labs.annotations.time_cells import time_reader, without_days
+from pipelines.labs.annotations.timed_events import Event
 
 _KINDS = {
     **dict.fromkeys(("state start", "start", "begin", "onset", "on"), "start"),
@@ -31,6 +33,11 @@ _TITLES = {
     "video": ("observation", "observation name"),
     "log": ("event log", "event log file name"),
 }
+
+# The rows of one log by kind. As keys, the entries that The Observer repeats in several result
+# containers count once.
+_Entries = dict[str, dict[LogEntry, CsvRow]]
+_Seconds = Callable[[CsvRow, str], float]  # reads a row's time in a column
 
 
 class Log(NamedTuple):
@@ -114,10 +121,22 @@ def read_log(log: Log, last_stop: float = math.nan) -> Annotations:
     rows = without_days(rows, [name for name in units if units[name] == "seconds"])
     seconds = time_reader(path, rows, units)
     modifiers = [name for name in log.columns if name.startswith("modifier")]
-    # As keys, the entries that The Observer repeats in several result containers count once.
-    entries: dict[tuple[str, str], dict[str, dict[LogEntry, CsvRow]]]
-    entries = defaultdict(lambda: defaultdict(dict))
     groups = {row.values["video"]: row.values["group"] for row in rows if row.values.get("group")}
+    in_frames, has_modifiers, observations = units["start"] == "frames", bool(modifiers), []
+    for (video, name), entries in _group_entries(path, rows, seconds, modifiers).items():
+        events = _events(path, entries, seconds, last_stop, len({*units.values()}) == 1)
+        one = Observation(video, sorted(events), name=name, counts_frames=in_frames)
+        observations.append(one._replace(group=groups.get(video, ""), has_modifiers=has_modifiers))
+    lines = listed([str(row.line) for row in others], 5)
+    remark = f"{path}: ignored rows that are no start, stop or point of a behaviour: line {lines}"
+    return Annotations(observations, [remark] if others else [])
+
+
+def _group_entries(
+    path: Path, rows: Sequence[CsvRow], seconds: _Seconds, modifiers: Sequence[str]
+) -> dict[tuple[str, str], _Entries]:
+    """Return the entries by recording and name of the log."""
+    entries: dict[tuple[str, str], _Entries] = defaultdict(lambda: defaultdict(dict))
     for row in rows:
         values = defaultdict(str, row.values)
         if not values["video"]:
@@ -125,28 +144,29 @@ def read_log(log: Log, last_stop: float = math.nan) -> Annotations:
         modified = "|".join(filter(None, map(values.get, modifiers)))
         entry = LogEntry(seconds(row, "start"), values["subject"], values["label"], modified)
         entries[values["video"], values["log"]][_KINDS[_words(values["kind"])]][entry] = row
-    in_frames, has_modifiers, observations = units["start"] == "frames", bool(modifiers), []
-    for (video, name), by_kind in entries.items():
-        events, unpaired = paired(by_kind["start"], by_kind["stop"])
-        events += [entry.until(entry.time) for entry in by_kind["point"]]
-        for entry in unpaired:
-            row = by_kind["start"].get(entry) or by_kind["stop"][entry]
-            has_duration = row.values.get("duration") and len({*units.values()}) == 1
-            is_last = all(one[1:] != entry[1:] or one <= entry for one in by_kind["start"])
-            end = last_stop if is_last else math.nan
-            if has_duration:
-                end = entry.time + seconds(row, "duration")
-            if entry not in by_kind["start"] or not end > entry.time:
-                raise DatasetError(
-                    f"{path} line {row.line}: expected a start and a stop of {entry.label}, found "
-                    f"only {row.values['kind']}. Add the missing row, or delete this one"
-                )
-            events.append(entry.until(round(end, 6)))
-        one = Observation(video, sorted(events), name=name, counts_frames=in_frames)
-        observations.append(one._replace(group=groups.get(video, ""), has_modifiers=has_modifiers))
-    lines = listed([str(row.line) for row in others], 5)
-    remark = f"{path}: ignored rows that are no start, stop or point of a behaviour: line {lines}"
-    return Annotations(observations, [remark] if others else [])
+    return entries
+
+
+def _events(
+    path: Path, entries: _Entries, seconds: _Seconds, last_stop: float, has_one_unit: bool
+) -> list[Event]:
+    """Convert the entries of one log. Durations count only if they have the unit of the starts."""
+    starts, stops = entries["start"], entries["stop"]
+    events, unpaired = paired(starts, stops)
+    events += [entry.until(entry.time) for entry in entries["point"]]
+    for entry in unpaired:
+        row = starts.get(entry) or stops[entry]
+        is_last = all(one[1:] != entry[1:] or one <= entry for one in starts)
+        end = last_stop if is_last else math.nan
+        if row.values.get("duration") and has_one_unit:
+            end = entry.time + seconds(row, "duration")
+        if entry not in starts or not end > entry.time:
+            raise DatasetError(
+                f"{path} line {row.line}: expected a start and a stop of {entry.label}, found "
+                f"only {row.values['kind']}. Add the missing row, or delete this one"
+            )
+        events.append(entry.until(round(end, 6)))
+    return events
 
 
 LOG = sheet_format(find_log, read_log)

@@ -202,29 +202,12 @@ def limit_to_marks(
     path: Path, observation: Observation, rows: Sequence[CsvRow], classes: Collection[str]
 ) -> Annotations:
     """Restrict annotations, or a review's copy, by their marks. `classes` are the whole table's."""
-    background = [
-        (event, row)
-        for event, row in zip(observation.events, rows, strict=True)
-        if event.label.casefold() == NOTHING and _status(row) != DISMISSED
-        # A row without times may only list its subject, and one without length its variables.
-        if _status(row) or not (event.start == event.end or _lists_subject(event))
-    ]
+    background = [pair for pair in zip(observation.events, rows, strict=True) if _is_mark(*pair)]
     statuses = {_status(row) for _, row in background}
     marks = [(event.subject, _read_mark(path, event, row)) for event, row in background]
     all_marks = [mark for _, mark in marks]
     if statuses.isdisjoint([REVIEWED, OBSERVED]):
-        events = []
-        for event, row in zip(observation.events, rows, strict=True):
-            has_list = event.label.casefold() == NOTHING and bool(row.values.get(CLASSES))
-            is_empty_mark = has_list and event.start == event.end
-            if is_empty_mark or (has_list and _lists_subject(event)):
-                all_marks.append(_read_mark(path, event, row))
-            if not is_empty_mark:  # It is no background for training.
-                events.append(event)
-        if not events:  # Its events were deleted, and a list of classes alone observes nothing.
-            return Annotations([])
-        observation = observation._replace(events=events)
-        return _limit_classes(path, observation, Review(all_marks), classes)
+        return _limit_only_classes(path, observation, rows, all_marks, classes)
     by_subject = {
         subject: [mark for name, mark in marks if class_key(name) in ("", class_key(subject))]
         for subject in sorted({*observation.subjects, *observation.coded_subjects})
@@ -239,6 +222,35 @@ def limit_to_marks(
         observations += reading.observations
         remarks += reading.remarks
     return Annotations(observations, remarks)
+
+
+def _is_mark(event: Event, row: CsvRow) -> bool:
+    if event.label.casefold() != NOTHING or _status(row) == DISMISSED:
+        return False
+    # A row without times may only list its subject, and one without length its variables.
+    return bool(_status(row)) or not (event.start == event.end or _lists_subject(event))
+
+
+def _limit_only_classes(
+    path: Path,
+    observation: Observation,
+    rows: Sequence[CsvRow],
+    marks: Sequence[Mark],
+    classes: Collection[str],
+) -> Annotations:
+    """Apply the class lists of annotations whose marks don't restrict the observed time."""
+    events, marks = [], [*marks]
+    for event, row in zip(observation.events, rows, strict=True):
+        has_list = event.label.casefold() == NOTHING and bool(row.values.get(CLASSES))
+        is_empty_mark = has_list and event.start == event.end
+        if is_empty_mark or (has_list and _lists_subject(event)):
+            marks.append(_read_mark(path, event, row))
+        if not is_empty_mark:  # It is no background for training.
+            events.append(event)
+    if not events:  # Its events were deleted, and a list of classes alone observes nothing.
+        return Annotations([])
+    observation = observation._replace(events=events)
+    return _limit_classes(path, observation, Review(marks), classes)
 
 
 def _limit(

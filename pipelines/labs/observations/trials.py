@@ -66,23 +66,7 @@ def find_trials(
     by_video = {**unusable, **usable}
     playlists = [*_list_playlists(by_video)]
     stated_seconds = dict(chain(*(playlist.items() for playlist in playlists)))
-    if column.casefold() == BORIS_OBSERVATION and playlists:
-        cells = [(video, column, " + ".join(names)) for names in playlists for video in names]
-    else:
-        videos = {*by_video, *stated_seconds}
-        if table and table.unmatched:
-            table.match_more(sorted(videos - usable.keys()))
-            table.match_more(sorted({*moved_videos, *_list_neighbours(usable)} - videos))
-        videos.update(table.videos if table else ())
-        cells = [
-            cell
-            for name in videos
-            for cell in list_video_cells(name, by_video.get(name, ()), table)
-        ]
-        columns = list_columns(cells) | ({BORIS_OBSERVATION} if playlists else set())
-        check_column(column, columns, option("trial"), table.subject_variable if table else "")
-        assumptions += _report_unlisted(usable, {*videos, *moved_videos})
-
+    cells = _list_cells(column, usable, by_video, playlists, table, moved_videos, assumptions)
     videos_of_trials = _group_videos(cells, column)
     assigned = set[str]().union(*videos_of_trials)
     for video in sorted(usable.keys() - assigned):
@@ -116,6 +100,32 @@ def find_trials(
             )
             skipped |= dict.fromkeys(observed, reason)
     return sorted(trials, key=lambda trial: [*trial.by_video]), skipped
+
+
+def _list_cells(
+    column: str,
+    usable: ByVideo,
+    by_video: ByVideo,
+    playlists: Sequence[Playlist],
+    table: VariableTable | None,
+    moved_videos: Sequence[str],
+    assumptions: list[Assumption],
+) -> list[Cell]:
+    """Return the variables of all videos that a file names, and check that `column` is one."""
+    if column.casefold() == BORIS_OBSERVATION and playlists:
+        return [(video, column, " + ".join(names)) for names in playlists for video in names]
+    videos = {*by_video, *chain(*playlists)}
+    if table and table.unmatched:
+        table.match_more(sorted(videos - usable.keys()))
+        table.match_more(sorted({*moved_videos, *_list_neighbours(usable)} - videos))
+    videos.update(table.videos if table else ())
+    cells = [
+        cell for name in videos for cell in list_video_cells(name, by_video.get(name, ()), table)
+    ]
+    columns = list_columns(cells) | ({BORIS_OBSERVATION} if playlists else set())
+    check_column(column, columns, option("trial"), table.subject_variable if table else "")
+    assumptions += _report_unlisted(usable, {*videos, *moved_videos})
+    return cells
 
 
 def _list_playlists(by_video: ByVideo) -> Iterator[Playlist]:

@@ -4,9 +4,9 @@ Fails without writing anything if too many of the annotated videos are unusable.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import asdict
-from typing import Any
+from typing import Any, NamedTuple
 
 from pipelines.data.catalog import ADAPTERS, list_videos
 from pipelines.data.manifest import ROLES, ProbedVideo, Video, with_real_paths, write_manifest
@@ -32,6 +32,12 @@ MAX_UNTRIMMED_SHARE = 0.05
 
 # Byte-identical videos, each with the splits in which it leaks from training to test.
 Duplicates = Sequence[tuple[Problem, Sequence[str]]]
+
+
+class _Split(NamedTuple):
+    name: str
+    train: Sequence[ProbedVideo]
+    test: Sequence[ProbedVideo]
 
 
 def render_report(
@@ -68,39 +74,51 @@ def render_report(
 
 
 def warning_lines(videos: Sequence[ProbedVideo], duplicates: Duplicates) -> list[str]:
-    """Return warnings about leakage and about test classes without training videos.
+    """Return warnings about leakage and about test classes without training videos."""
+    splits = [
+        _Split(name, *(videos_in_role(videos, name, [role]) for role in ("train", "test")))
+        for name in split_names_of(videos)
+    ]
+    lines = [*_leaking_files(duplicates), *_leaking_groups(splits), *_untrained_classes(splits)]
+    return [with_real_paths(line, videos) for line in lines]
 
-    A recording group in both the training and the test set counts as leakage only within a class,
-    because HMDB51's official splits separate the source movies class by class.
-    """
-    lines, shared, untrained = [], [], []
+
+def _leaking_files(duplicates: Duplicates) -> Iterator[str]:
     if leaking := [problem for problem, splits in duplicates if splits]:
         splits = sorted({split for _, trained in duplicates for split in trained})
-        lines.append(
+        yield (
             f"WARNING: {len(leaking)} duplicate files are on both sides of a split "
             f"({', '.join(splits)}), which inflates its test scores. First: {leaking[0].video_id} "
             f"has the {leaking[0].detail}."
         )
-    for split in split_names_of(videos):
-        train, test = (videos_in_role(videos, split, [role]) for role in ("train", "test"))
+
+
+def _leaking_groups(splits: Iterable[_Split]) -> Iterator[str]:
+    """Compare within each class: HMDB51's official splits separate the movies class by class."""
+    shared = []
+    for name, train, test in splits:
         both = {(v.group, v.label) for v in train} & {(v.group, v.label) for v in test}
         if groups := sorted({group for group, _ in both if group}):
-            shared.append(f"{len(groups)} in {split} ({listed(groups, NUM_EXAMPLES)})")
-        trained, tested = {v.label for v in train}, Counter(v.label for v in test if v.label)
-        if trained:
-            new = sorted(tested.keys() - trained)
-            untrained += [f"{label} in {split} ({tested[label]})" for label in new]
+            shared.append(f"{len(groups)} in {name} ({listed(groups, NUM_EXAMPLES)})")
     if shared:
-        lines.append(
+        yield (
             "WARNING: recording groups with training and test videos of one class, which "
             f"inflates test scores: {'; '.join(shared)}"
         )
+
+
+def _untrained_classes(splits: Iterable[_Split]) -> Iterator[str]:
+    untrained = []
+    for name, train, test in splits:
+        trained, tested = {v.label for v in train}, Counter(v.label for v in test if v.label)
+        if trained:
+            new = sorted(tested.keys() - trained)
+            untrained += [f"{label} in {name} ({tested[label]})" for label in new]
     if untrained:
-        lines.append(
+        yield (
             "WARNING: classes with test videos and no training video, which cannot be predicted "
             f"correctly: {listed(untrained, NUM_EXAMPLES)}"
         )
-    return [with_real_paths(line, videos) for line in lines]
 
 
 class JoinArguments(Arguments, kw_only=True):

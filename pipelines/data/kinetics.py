@@ -13,7 +13,7 @@ Reference: Kay et al., "The Kinetics Human Action Video Dataset", arXiv 1705.069
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
@@ -64,6 +64,14 @@ class _Listed(NamedTuple):
     number: str
     location: str  # file and line, for messages
     path: str
+
+
+class _Clip(NamedTuple):
+    """What the copies of a clip in different folders have in common."""
+
+    part: str
+    plain_label: str
+    name: str
 
 
 def list_videos(root: Path, options: KineticsOptions) -> listing.Listing:
@@ -286,12 +294,27 @@ def _from_folders(
     prefixes = PREFIXES[:1] if "train" in tops else PREFIXES
     usual = tops & {f"{prefix}{part}" for prefix in prefixes for part in ROLE_OF_PART}
     spellings: dict[str, str] = {}
+    entries = []
+    for clip, by_top in _group_copies(files.paths, lists, part_of).items():
+        firsts = {same[0].expected: top for top, same in by_top.items()}
+        top = firsts[files.choose([*firsts], [partial(fits, name) for name in sorted(usual)])]
+        if top in usual or has_preference or clip.part not in map(part_of.get, usual):
+            # The parts may spell a class differently.
+            label = spellings.setdefault(clip.plain_label, by_top[top][0].label or "") or None
+            entries += [entry._replace(label=label) for entry in by_top[top]]
+    return entries
+
+
+def _group_copies(
+    paths: Iterable[str], lists: Mapping[str, _Listed], part_of: Mapping[str, str]
+) -> dict[_Clip, dict[str, list[listing.Entry]]]:
+    """Return each clip's entries by the folder of their part, which is a key of `part_of`."""
     plain = cache(plain_spelling)
-    copies: dict[tuple[str, str, str], dict[str, list[listing.Entry]]] = defaultdict(dict)
-    for path in files.paths:
+    copies: dict[_Clip, dict[str, list[listing.Entry]]] = defaultdict(dict)
+    for path in paths:
         (top, below), line = _folders(path), lists.get(path)
         part, label = part_of[top], below[0] if top and below else line and line.number
-        if line and tops == {""}:
+        if line and part_of.keys() == {""}:
             part, below = line.part, []
         if part not in ROLE_OF_PART:
             continue
@@ -300,17 +323,9 @@ def _from_folders(
         parsed = _CLIP_NAME.match(path.rpartition("/")[2])
         group, roles = parsed and parsed["youtube_id"], {SPLIT: ROLE_OF_PART[part]}
         entry = listing.Entry(video_id_of(path), path, label, group, roles, path, fault)
-        key = part, plain(label or ""), group or video_stem(path)
-        copies[key].setdefault(top, []).append(entry)
-    entries = []
-    for (part, plain_label, _), by_top in copies.items():
-        firsts = {same[0].expected: top for top, same in by_top.items()}
-        top = firsts[files.choose([*firsts], [partial(fits, name) for name in sorted(usual)])]
-        if top in usual or has_preference or part not in map(part_of.get, usual):
-            # The parts may spell a class differently.
-            label = spellings.setdefault(plain_label, by_top[top][0].label or "") or None
-            entries += [entry._replace(label=label) for entry in by_top[top]]
-    return entries
+        clip = _Clip(part, plain(label or ""), group or video_stem(path))
+        copies[clip].setdefault(top, []).append(entry)
+    return copies
 
 
 def _why_no_videos(root: Path, files: DatasetFiles) -> str:

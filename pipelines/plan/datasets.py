@@ -166,6 +166,35 @@ def _review_times(dataset: str, options: CsvOptions) -> list[Assumption]:
     return assumptions
 
 
+def _describe_listing(dataset: str, entry: Section, listing: Listing) -> Iterator[str]:
+    """Yield the remarks on a dataset's unused files, and on missing recording groups."""
+    twins = [problem.detail for problem in listing.problems if problem.kind == "duplicate"]
+    if entry["adapter"] == "csv":
+        yield from _describe_table(listing)
+    elif entry["adapter"] == "kinetics" and (unlisted := describe_unlisted(listing)):
+        yield unlisted
+    elif entry["adapter"] == "folder" and twins:
+        yield listed(twins, 3)
+    if remark := listing.remark or catalog.remark_on_other_files(dataset, entry):
+        yield remark
+
+
+def _describe_table(listing: Listing) -> Iterator[str]:
+    if unused := [problem.video_id for problem in listing.problems if problem.kind == "unlisted"]:
+        yield (
+            f"skipping videos without a row or split in the annotation table: {listed(unused, 5)}. "
+            "To use one, add a row with its class, or enter train or test in its row. A clip that "
+            "is in two class folders must be removed from one"
+        )
+    if lack_groups([v.group for v in listing.videos if v.label and "test" in v.roles.values()]):
+        # The report says so too, but not one that an earlier release has written.
+        yield (
+            "its table names no recordings. If several clips come from one recording, the accuracy "
+            "is too optimistic for new recordings. To group such clips by their content, delete "
+            "the table's split columns"
+        )
+
+
 class Datasets:
     """Datasets and sources of a configuration.
 
@@ -237,32 +266,10 @@ class Datasets:
             check_skipped_share(
                 listing.problems, len(listing.videos), limit=limit, least=1, advice=advice
             )
-        unused = [problem.video_id for problem in listing.problems if problem.kind == "unlisted"]
-        if unused and entry["adapter"] == "csv" and self.is_main_process:
-            # This is an f-string because Snakemake's logger ignores a message's arguments.
-            log.info(
-                f"Dataset {dataset}: skipping videos without a row or split in the annotation "
-                f"table: {listed(unused, 5)}. To use one, add a row with its class, or enter train "
-                "or test in its row. A clip that is in two class folders must be removed from one"
-            )
-        is_kinetics = entry["adapter"] == "kinetics"
-        if is_kinetics and self.is_main_process and (unlisted := describe_unlisted(listing)):
-            log.info(f"Dataset {dataset}: {unlisted}")
-        twins = [problem.detail for problem in listing.problems if problem.kind == "duplicate"]
-        if twins and entry["adapter"] == "folder" and self.is_main_process:
-            log.info(f"Dataset {dataset}: {listed(twins, 3)}")
-        tested = [v.group for v in listing.videos if v.label and "test" in v.roles.values()]
-        if lack_groups(tested) and entry["adapter"] == "csv" and self.is_main_process:
-            # The report says so too, but not one that an earlier release has written.
-            log.info(
-                f"Dataset {dataset}: its table names no recordings. If several clips come from one "
-                "recording, the accuracy is too optimistic for new recordings. To group such clips "
-                "by their content, delete the table's split columns"
-            )
-        if self.is_main_process and (
-            remark := listing.remark or catalog.remark_on_other_files(dataset, entry)
-        ):
-            log.info(f"Dataset {dataset}: {remark}")
+        if self.is_main_process:
+            for remark in _describe_listing(dataset, entry, listing):
+                # This is an f-string because Snakemake's logger ignores a message's arguments.
+                log.info(f"Dataset {dataset}: {remark}")
         self._check_frame_rate(dataset, listing)
         return listing
 

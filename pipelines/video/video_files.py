@@ -146,20 +146,7 @@ def describe_ignored_files(
     root: Path, medium: Medium = VIDEOS, expected: Collection[Path] = ()
 ) -> str:
     """Summarise the files that are neither videos nor `expected`; "" if there are none."""
-    ignored = {os.path.abspath(path) for path in expected}
-    files = [file for in_folder in _files_by_folder(root, medium) for file in in_folder]
-    if not any(is_video for _, is_video in files):
-        folders = {f"{slashed(root)}/{video.path}" for video in find_video_files(root, medium)}
-        files = [
-            (file, os.path.dirname(file) in folders or (bool(folders) and file.name == RATE_FILE))
-            for file, _ in files
-        ]
-    left_out = [
-        file.path
-        for file, is_video in files
-        if not is_video and os.path.abspath(file) not in ignored and os.path.isfile(file)
-        if not _TABLE_BACKUP.search(file.name)
-    ]
+    left_out = _list_ignored_files(root, medium, expected)
     if not left_out:
         return ""
     extensions = Counter(
@@ -170,6 +157,23 @@ def describe_ignored_files(
     remedies = [text for kinds, text in _REMEDIES.items() if extensions.keys() & {*kinds}]
     todo = f". To use them, {' and '.join(remedies)}" if remedies and medium is VIDEOS else ""
     return f"ignored files that are not {medium.name}s: {counts}; first {first}{todo}"
+
+
+def _list_ignored_files(root: Path, medium: Medium, expected: Collection[Path]) -> list[str]:
+    ignored = {os.path.abspath(path) for path in expected}
+    files = [file for in_folder in _files_by_folder(root, medium) for file in in_folder]
+    if not any(is_video for _, is_video in files):  # The videos may be folders of frames.
+        folders = {f"{slashed(root)}/{video.path}" for video in find_video_files(root, medium)}
+        files = [
+            (file, os.path.dirname(file) in folders or (bool(folders) and file.name == RATE_FILE))
+            for file, _ in files
+        ]
+    return [
+        file.path
+        for file, is_video in files
+        if not is_video and os.path.abspath(file) not in ignored and os.path.isfile(file)
+        if not _TABLE_BACKUP.search(file.name)
+    ]
 
 
 def _files_by_folder(root: Path, medium: Medium) -> Iterator[list[tuple[os.DirEntry[str], bool]]]:

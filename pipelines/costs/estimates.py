@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from pipelines.costs.work import AnyVideo, Jobs, Manifests, TypicalVideo, Videos
+from pipelines.costs.work import AnyVideo, Jobs, Manifests, TypicalVideo, Videos, Volume
 
 MEASURED = Path(__file__).with_name("measured_throughputs.csv")
 # A key is (work, variant, device). The variant is a network or method, or "" if there is only one.
@@ -170,22 +170,8 @@ def _line(jobs: Jobs, videos: Sequence[AnyVideo], measured: Measured) -> dict[st
     if jobs.work is None:
         return {**line, "remark": "time and disk not estimated"}
     volume = jobs.work.volume(videos)
-    amount, remarks = jobs.repeats * volume.amount, []
-    hours: dict[str, float] = {}
-    for device in ("cpu", "gpu"):
-        speeds = [speed_of(measured, *speed, device) for speed in volume.speeds]
-        if None not in speeds:
-            hours[device] = sum(amount * volume.effort / speed for speed in speeds if speed)
-    for work, variant, extra in volume.cpu_work:
-        if "cpu" in hours and (speed := measured.get((work, variant, "cpu"))):
-            hours["cpu"] += jobs.repeats * extra / speed
-    names = " and ".join(" ".join(speed).strip() for speed in volume.speeds)
-    scaled = [name for name in hours if any((*s, name) not in measured for s in volume.speeds)]
-    remarks += [f"{device}_hours by the operations of {names}" for device in scaled]
-    if "cpu" not in hours:
-        remarks.append(f"{names} not measured on a CPU")
-    if volume.is_on_gpu and "gpu" not in hours:
-        remarks.append(f"{names} not measured on a GPU: cpu_hours are one core's")
+    hours = _hours_by_device(volume, jobs.repeats, measured)
+    remarks = _remarks_on_hours(volume, hours, measured)
     size = measured.get((*volume.size, "disk")) if volume.size else None
     if volume.size and size is None:
         remarks.append(f"size of {' '.join(volume.size).strip()} not measured")
@@ -197,7 +183,7 @@ def _line(jobs: Jobs, videos: Sequence[AnyVideo], measured: Measured) -> dict[st
     return {
         **line,
         "videos": "+".join(part.named() for part in jobs.videos),
-        "amount": _rounded(amount),
+        "amount": _rounded(jobs.repeats * volume.amount),
         "unit": volume.unit,
         **{f"{device}_hours": _rounded(value) for device, value in hours.items()},
         "artifact": volume.artifact,
@@ -205,6 +191,31 @@ def _line(jobs: Jobs, videos: Sequence[AnyVideo], measured: Measured) -> dict[st
         "remark": "; ".join(remarks),
         "loading_hours": _rounded(jobs.repeats * sum(loading)) if loading else None,
     }
+
+
+def _hours_by_device(volume: Volume, repeats: float, measured: Measured) -> dict[str, float]:
+    """Return the hours on "cpu" and on "gpu", without a device whose speed is unknown."""
+    amount, hours = repeats * volume.amount, dict[str, float]()
+    for device in ("cpu", "gpu"):
+        speeds = [speed_of(measured, *speed, device) for speed in volume.speeds]
+        if None not in speeds:
+            hours[device] = sum(amount * volume.effort / speed for speed in speeds if speed)
+    for work, variant, extra in volume.cpu_work:
+        if "cpu" in hours and (speed := measured.get((work, variant, "cpu"))):
+            hours["cpu"] += repeats * extra / speed
+    return hours
+
+
+def _remarks_on_hours(volume: Volume, hours: Mapping[str, float], measured: Measured) -> list[str]:
+    """Say which hours are extrapolated, and which are missing."""
+    names = " and ".join(" ".join(speed).strip() for speed in volume.speeds)
+    scaled = [name for name in hours if any((*s, name) not in measured for s in volume.speeds)]
+    remarks = [f"{device}_hours by the operations of {names}" for device in scaled]
+    if "cpu" not in hours:
+        remarks.append(f"{names} not measured on a CPU")
+    if volume.is_on_gpu and "gpu" not in hours:
+        remarks.append(f"{names} not measured on a GPU: cpu_hours are one core's")
+    return remarks
 
 
 def _gaps(table: pd.DataFrame) -> Iterator[str]:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 from statistics import mean
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -119,19 +119,15 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
     throughputs = local_throughputs()
     table = estimate_from_samples(summaries, samples, throughputs.values)
     seconds = {job: seconds_by_video(plan, job) * slowness() for job in jobs}
-    unmeasured = {job.name for job, demand in jobs.items() if demand.minutes > QUICK_MINUTES}
-    unmeasured -= {*WORK, *SECONDS_BY_VIDEO, *SMALL_RULES, "train_student", "train_network"}
+    unmeasured = _without_cost_model(jobs)
     times: dict[tuple[Job, bool, bool], JobTime] = {}
     for (summary, members), line in zip(groups, table.to_dict("records"), strict=True):
         is_on_gpu = num_gpus > 0 and pd.notna(line["gpu_hours"])
-        slowdown = flow_slowness() if isinstance(summary.work, Preprocessing) else slowness()
-        hours = line["gpu_hours"] if is_on_gpu else line["cpu_hours"] * slowdown
+        hours = _compute_hours(summary, line, is_on_gpu, compute["jobs_per_gpu"])
         if pd.isna(hours):
             unmeasured |= {summary.rule} if summary.work else set()
             continue
         loading_hours = np.nan_to_num(line["loading_hours"]) * slowness()
-        if is_on_gpu:
-            hours *= compute["jobs_per_gpu"]
         for job in members:
             job_hours = hours / len(members), loading_hours / len(members)
             if speed := _pretraining_speed(job, summary, throughputs, is_on_gpu):
@@ -142,20 +138,13 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
             times[key] = times.get(key, JobTime(threads, is_on_gpu)).plus(*job_hours)
     for (job, _, _), time in times.items():
         seconds[job] += 3600 * time.elapsed_hours(compute)
-    by_rule = defaultdict(list)
-    for job in jobs:
-        by_rule[job.name].append(seconds[job])
-    hardware = "1 core" if num_cores == 1 else f"{num_cores} cores"
-    if table["gpu_hours"].notna().any():
-        gpus = "1 GPU" if num_gpus == 1 else f"{num_gpus} GPUs"
-        hardware += f", {gpus}, counted as {throughputs.gpu}" if num_gpus else ", no GPU"
     results, total = Path("results"), Total.of(table)
     generated_gb = sum(_generated_gb(plan, job) for job in jobs if job.name == "generate_demo")
     return Forecast(
         makespan(jobs, {job: with_start(seconds[job]) for job in jobs}, limits),
-        {rule: mean(values) for rule, values in by_rule.items() if rule not in unmeasured},
+        _mean_by_rule(seconds, unmeasured),
         sorted(unmeasured),
-        hardware,
+        _describe_hardware(num_cores, num_gpus, throughputs.gpu, table),
         total._replace(disk_gb=total.disk_gb + generated_gb),
         shutil.disk_usage(results if results.exists() else ".").free / 1e9,
         throughputs.gpu,
@@ -165,6 +154,37 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
             *describe_large_videos(summaries, samples, total),
         ],
     )
+
+
+def _without_cost_model(jobs: Mapping[Job, Demand]) -> set[str]:
+    """Return the rules that request much time, and for which there is no estimate."""
+    slow = {job.name for job, demand in jobs.items() if demand.minutes > QUICK_MINUTES}
+    return slow - {*WORK, *SECONDS_BY_VIDEO, *SMALL_RULES, "train_student", "train_network"}
+
+
+def _compute_hours(
+    group: Jobs, line: Mapping[Any, float], is_on_gpu: bool, jobs_per_gpu: int
+) -> float:
+    """Scale a line of the estimate to a shared GPU or to this machine's core; NaN if unmeasured."""
+    if is_on_gpu:
+        return line["gpu_hours"] * jobs_per_gpu
+    slowdown = flow_slowness() if isinstance(group.work, Preprocessing) else slowness()
+    return line["cpu_hours"] * slowdown
+
+
+def _mean_by_rule(seconds: Mapping[Job, float], unmeasured: Collection[str]) -> dict[str, float]:
+    by_rule = defaultdict(list)
+    for job in seconds:
+        by_rule[job.name].append(seconds[job])
+    return {rule: mean(values) for rule, values in by_rule.items() if rule not in unmeasured}
+
+
+def _describe_hardware(num_cores: int, num_gpus: int, gpu: str, table: pd.DataFrame) -> str:
+    cores = "1 core" if num_cores == 1 else f"{num_cores} cores"
+    if table["gpu_hours"].isna().all():
+        return cores
+    gpus = "1 GPU" if num_gpus == 1 else f"{num_gpus} GPUs"
+    return f"{cores}, {gpus}, counted as {gpu}" if num_gpus else f"{cores}, no GPU"
 
 
 def _pretraining_speed(job: Job, group: Jobs, throughputs: Throughputs, is_on_gpu: bool) -> float:

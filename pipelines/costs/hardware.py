@@ -3,7 +3,7 @@
 import functools
 import timeit
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from statistics import median
 from typing import NamedTuple
 
@@ -12,7 +12,7 @@ from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
 from pipelines.costs.estimates import REFERENCE_GPU, Measured, measured_throughputs, speed_of
 from pipelines.costs.work import training_work
-from pipelines.io.device_speeds import cpu_name, read_speeds
+from pipelines.io.device_speeds import Speed, cpu_name, read_speeds
 from pipelines.io.gpu_slots import local_gpu, visible_gpus
 from pipelines.settings.sections import Section
 
@@ -78,25 +78,15 @@ class Throughputs(NamedTuple):
 
 
 def local_throughputs() -> Throughputs:
-    """Return the reference throughputs, corrected by the trainings in this working folder.
-
-    Without a GPU, as on a login node, the GPU is that of the latest training.
-    """
-    reference, speeds = measured_throughputs(), read_speeds()
-    latest = next((speed.device for speed in reversed(speeds) if speed.is_gpu), "")
-    gpu = local.name if latest and (local := local_gpu()) else latest
-    speeds = [speed for speed in speeds if speed.device in (gpu, cpu_name())]
-    samples, pretraining = defaultdict(list), {}
-    for speed in speeds:
-        if speed.objective:
-            job_key = speed.objective, speed.backbone, speed.precision, speed.is_gpu
-            pretraining[job_key] = speed.mp_per_hour
-            continue
-        key = training_work(speed.precision), speed.backbone, "gpu" if speed.is_gpu else "cpu"
-        # A forecast scales all times on a CPU from the reference processor to this one.
-        samples[key].append(speed.mp_per_hour * (1 if speed.is_gpu else slowness()))
-    measured, gpu_ratios = {key: median(values) for key, values in samples.items()}, []
-    values = dict(reference)
+    """Return the reference throughputs, corrected by the trainings in this working folder."""
+    reference, (gpu, speeds) = measured_throughputs(), _read_local_speeds()
+    pretraining = {
+        (speed.objective, speed.backbone, speed.precision, speed.is_gpu): speed.mp_per_hour
+        for speed in speeds
+        if speed.objective
+    }
+    measured = _median_throughputs(speed for speed in speeds if not speed.objective)
+    values, gpu_ratios = dict(reference), []
     for (work, backbone, device), value in measured.items():
         expected = speed_of(reference, work, backbone, device)
         if expected and device == "gpu":
@@ -108,3 +98,23 @@ def local_throughputs() -> Throughputs:
     devices = sorted({speed.device for speed in speeds})
     name = gpu if gpu_ratios else REFERENCE_GPU
     return Throughputs(values | measured, name, (*devices,), pretraining)
+
+
+def _read_local_speeds() -> tuple[str, list[Speed]]:
+    """Return this machine's GPU, and the speeds that were measured on it or on this CPU.
+
+    Without a GPU, as on a login node, the GPU is that of the latest training.
+    """
+    speeds = read_speeds()
+    latest = next((speed.device for speed in reversed(speeds) if speed.is_gpu), "")
+    gpu = local.name if latest and (local := local_gpu()) else latest
+    return gpu, [speed for speed in speeds if speed.device in (gpu, cpu_name())]
+
+
+def _median_throughputs(speeds: Iterable[Speed]) -> dict[tuple[str, str, str], float]:
+    samples = defaultdict(list)
+    for speed in speeds:
+        key = training_work(speed.precision), speed.backbone, "gpu" if speed.is_gpu else "cpu"
+        # A forecast scales all times on a CPU from the reference processor to this one.
+        samples[key].append(speed.mp_per_hour * (1 if speed.is_gpu else slowness()))
+    return {key: median(values) for key, values in samples.items()}

@@ -129,28 +129,46 @@ class Adoption:
 
     @cache
     def _adopt(self, job: Job) -> bool:
-        address, settings = job.wildcards.get("stage"), None
-        if not address and job.function:
-            settings = job.stage.path
-            if job.stage.is_stored():
-                return True
-        are_current = all([self.is_current(str(path)) for path in job.inputs])  # noqa: C419
+        address = job.wildcards.get("stage")
+        if not address and job.function and job.stage.is_stored():
+            return True
+        are_current = self._are_current(map(str, job.inputs))
         if job.name == "learn_classifiers":
             return self._adopt_classifiers(job) and are_current
-        outputs = [*map(str, job.outputs)]
-        is_made = any(map(os.path.exists, outputs))
+        is_made = any(map(os.path.exists, map(str, job.outputs)))
+        if address:
+            return self._adopt_hashed(job, is_made, are_current)
+        return self._adopt_fixed(job, is_made, are_current)
+
+    def _are_current(self, paths: Iterable[str]) -> bool:
+        """Migrate all of these files, even after one that must be recomputed."""
+        return all([self.is_current(path) for path in paths])  # noqa: C419
+
+    def _adopt_hashed(self, job: Job, is_made: bool, are_current: bool) -> bool:
+        """Move a stage's files to their hashed folder, unless it has them."""
+        if is_made or not (record := self._matching_record(job)):
+            return are_current and is_made
+        self._move(job)
+        return self._adopt_record(job, record, are_current)
+
+    def _adopt_fixed(self, job: Job, is_made: bool, are_current: bool) -> bool:
+        """Give a job with a fixed output path its settings file."""
+        settings = job.stage.path if job.function else None
         if settings and settings.exists():
             return False
-        record = None if address and is_made else self._matching_record(job)
-        if record and address:
-            self._move(job)
+        record = self._matching_record(job)
         if settings and (record or not is_made):
             # Backdate the settings file, so that it does not trigger a rerun.
             write_text(settings, job.stage.text())
             os.utime(settings, ns=(1, 1))
         if not record:
-            return are_current and (is_made if address else not is_made)
-        are_current &= all([self.is_current(path) for path in record["input"]])  # noqa: C419
+            return are_current and not is_made
+        return self._adopt_record(job, record, are_current)
+
+    def _adopt_record(self, job: Job, record: Section, are_current: bool) -> bool:
+        """Check the outputs against the inputs that a record lists, and delete their records."""
+        outputs = [*map(str, job.outputs)]
+        are_current &= self._are_current(record["input"])
         are_current = are_current and self._is_newer_than_inputs(outputs, record)
         if are_current:
             self._keep_newer(outputs, job.inputs)

@@ -77,15 +77,8 @@ def main(args: BuildTable5Page) -> None:
     printed_dataset = "hmdb51" if args.datasets[0].name == "hmdb51" else "ucf101"
     published = read_published(printed_dataset)
     bars = [bar(row, remarks, scored, published.get(row["key"])) for row in rows]
-    # The others transfer nothing, or have more labels or another architecture.
-    transfer = [bar for bar in bars if bar.method not in ("random", "supervised", *REFERENCE_ROWS)]
-    best, lead = max(transfer, key=lambda bar: bar.top1.mean, default=None), None
-    if best and best.method != "motionfit" and ("motionfit", "top1") in scored.counts:
-        lead = gain_over(scored.counts[best.method, "top1"], scored.counts["motionfit", "top1"])
-    illustrated = [path for _, path in args.histories]
-    if args.clustering:
-        illustrated += [args.clustering.flow, args.clustering.pseudolabels]
-    deleted = [path for path in illustrated if not Path(path).is_file()]
+    best, lead = _best_transfer(bars, scored)
+    deleted = _deleted_illustrations(args)
     content = {
         "score": one_decimal,
         "deleted": deleted,
@@ -111,6 +104,24 @@ def main(args: BuildTable5Page) -> None:
     }
     write_text(args.out, rendered("table5.html", content))
     log.info("%s: %.1f MB", args.out, args.out.stat().st_size / 1e6)
+
+
+def _best_transfer(bars: Sequence[Bar], scored: TableCounts) -> tuple[Bar | None, Interval | None]:
+    """Return the best transfer method and, if it is another one, its lead over MotionFit."""
+    # The others transfer nothing, or have more labels or another architecture.
+    transfer = [bar for bar in bars if bar.method not in ("random", "supervised", *REFERENCE_ROWS)]
+    best, lead = max(transfer, key=lambda bar: bar.top1.mean, default=None), None
+    if best and best.method != "motionfit" and ("motionfit", "top1") in scored.counts:
+        lead = gain_over(scored.counts[best.method, "top1"], scored.counts["motionfit", "top1"])
+    return best, lead
+
+
+def _deleted_illustrations(args: BuildTable5Page) -> list[str]:
+    """Return the missing files of those from which the curves and clusters are drawn."""
+    paths = [path for _, path in args.histories]
+    if args.clustering:
+        paths += [args.clustering.flow, args.clustering.pseudolabels]
+    return [path for path in paths if not Path(path).is_file()]
 
 
 def read_published(dataset: str) -> dict[str, float | None]:

@@ -107,12 +107,7 @@ def read_settings(config: Section, folder: Path) -> Settings:
             name: _normalise_dataset(name, raw) for name, raw in raw_settings["datasets"].items()
         }
         if isinstance(raw_settings["targets"], dict):
-            # Each dataset of the user's own labelled videos is a target too.
-            implied: Section = {
-                name: {}
-                for name, raw in raw_settings["datasets"].items()
-                if isinstance(raw, dict) and raw["adapter"] == "csv"
-            }
+            implied = _implied_targets(raw_settings["datasets"])
             raw_settings["targets"] = implied | raw_settings["targets"]
     file = as_plain(converted(raw_settings, ConfigFile, ""))
     full_size = files[DEFAULT_BASE][0].value.pop("full_size")
@@ -156,13 +151,7 @@ def read_settings(config: Section, folder: Path) -> Settings:
     _resolve_views(settings)
     for name, target in settings.targets.items():
         _check_target(name, target, settings)
-    for name, sweep in file["sweeps"].items():
-        try:
-            settings.trials[name] = list(_expand(name, sweep, settings, objectives))
-        except ConfigError as error:
-            if not changes and error not in presets.errors.values():
-                raise
-            settings.trials.errors[name] = error
+    _add_trials(file["sweeps"], settings, objectives, has_changes=bool(changes))
     return settings
 
 
@@ -226,6 +215,15 @@ def _shipped_datasets(folder: Path, config: Section) -> Section:
             # The built-in number of shards suits only the complete dataset.
             shipped["datasets"][name] = dataset | {"num_shards": None}
     return shipped
+
+
+def _implied_targets(datasets: Section) -> Section:
+    """Return a target for each dataset of the user's own labelled videos."""
+    return {
+        name: {}
+        for name, raw in datasets.items()
+        if isinstance(raw, dict) and raw["adapter"] == "csv"
+    }
 
 
 def _check_datasets(datasets: Any, shipped: Section) -> None:  # noqa: ANN401 - unvalidated
@@ -445,6 +443,19 @@ def _check_source(key_path: str, source: Iterable[str], settings: Settings) -> N
                 f"{key_path}: {name!r} is a view of {dataset}, which is then in the source twice; "
                 "remove one of the entries"
             )
+
+
+def _add_trials(
+    sweeps: Section, settings: Settings, objectives: Mapping[str, str], has_changes: bool
+) -> None:
+    """Expand each sweep. One that `set` or an invalid preset may have broken fails only on use."""
+    for name, sweep in sweeps.items():
+        try:
+            settings.trials[name] = list(_expand(name, sweep, settings, objectives))
+        except ConfigError as error:
+            if not has_changes and error not in settings.presets.errors.values():
+                raise
+            settings.trials.errors[name] = error
 
 
 def _expand(

@@ -172,13 +172,8 @@ class Usage:
             and not preset["trajectories"]["tracks"]["camera_motion"]
         ):
             return "trajectories.tracks.camera_motion"
-        if path == "frames.size" and "motion.edges" not in self.sections:
-            clips = [name if name.endswith("clips") else f"{name}.clips" for name in self.sections]
-            sizes = [f"{name}.frame_size" for name in clips if is_known(preset, name)]
-            if sizes and all(
-                at_path(preset, size) not in (None, at_path(preset, path)) for size in sizes
-            ):
-                return sizes[0]
+        if path == "frames.size" and (size := self._overriding_frame_size()):
+            return size
         if section == "motion.flow.tvl1" and section not in self.sections:
             return "motion.flow.source"
         if key == "checkpoint" and at_path(preset, path) == "best":
@@ -191,6 +186,17 @@ class Usage:
             if is_known(preset, other) and is_disabling(at_path(preset, other)):
                 return other
         return ""
+
+    def _overriding_frame_size(self) -> str:
+        """Return the path of a `frame_size` if all clips have one that is not `frames.size`."""
+        if "motion.edges" in self.sections:
+            return ""
+        preset = self._preset
+        clips = [name if name.endswith("clips") else f"{name}.clips" for name in self.sections]
+        sizes = [f"{name}.frame_size" for name in clips if is_known(preset, name)]
+        defaults = None, at_path(preset, "frames.size")
+        is_overridden = sizes and all(at_path(preset, size) not in defaults for size in sizes)
+        return sizes[0] if is_overridden else ""
 
     def _evaluation(self, method: str, role: str) -> Iterator[str]:
         if role == UNSCORED:

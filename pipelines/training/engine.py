@@ -15,7 +15,7 @@ from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any
+from typing import Any, NamedTuple
 
 import torch
 from torch import Tensor, nn
@@ -392,6 +392,19 @@ def _share_settings(num_threads: int, device: torch.device) -> None:
         torch.cuda.set_device(device)
 
 
+class _Part(NamedTuple):
+    """A micro-batch of a step."""
+
+    share: float  # of the step's samples in all processes
+    outputs: dict[str, Tensor]  # the loss and the logged scalars, detached
+
+
+class _StepSummary(NamedTuple):
+    means: dict[str, float]  # of the loss and the logged scalars
+    grad_norm: float
+    has_overflowed: bool  # whether a gradient is not finite
+
+
 def take_step(
     run: Run,
     network: nn.Module,
@@ -414,30 +427,9 @@ def take_step(
     videos = [video_id for batch in batches for video_id in batch["video_id"]]
     num_samples = float(summed(torch.tensor([len(videos)], dtype=torch.float64)))
     optimizer.zero_grad(set_to_none=True)
-    parts: list[tuple[float, dict[str, Tensor]]] = []
-    is_compiled_and_recomputed = run.is_recomputed and is_compilation_enabled()
-    for number, batch in enumerate(_micro_batches(run, batches, device), start=1):
-        share = len(batch["video_id"]) / num_samples
-        with accumulating(network, is_last=number == len(batches) * run.num_micro_batches):
-            with arithmetic(recipe.precision, device):
-                outputs = network(batch)
-            parts.append((share, {name: value.detach() for name, value in outputs.items()}))
-            with preserved_statistics(task) if is_compiled_and_recomputed else nullcontext():
-                # The shares of all processes add up to 1, but their gradients are averaged.
-                run.scaler.scale(outputs["loss"] * (share * num_processes())).backward()
+    parts = _accumulate_gradients(run, network, batches, num_samples, device)
     run.scaler.unscale_(optimizer)
-    optimised = (value for group in optimizer.param_groups for value in group["params"])
-    gradients = [value.grad for value in optimised if value.grad is not None]
-    # A sum is finite only if every entry is.
-    sums = [gradient.sum() for gradient in gradients]
-    norm = nn.utils.get_total_norm([gradient.to_dense() for gradient in gradients])
-    scalars = [value for _, outputs in parts for value in outputs.values()]
-    numbers = iter(_on_host([norm, *scalars, *sums], device))
-    run.grad_norm = next(numbers)
-    values = weighted_means(
-        [(share, {name: next(numbers) for name in outputs}) for share, outputs in parts]
-    )
-    has_overflowed = not all(map(math.isfinite, numbers))
+    values, run.grad_norm, has_overflowed = _summarise_step(parts, optimizer, device)
     if not math.isfinite(values["loss"]) or (has_overflowed and run.scaler.get_scale() <= 1):
         raise non_finite_error(values["loss"], task, videos, facts, folder, recipe.precision)
     if recipe.clip_grad_norm is not None:
@@ -445,6 +437,41 @@ def take_step(
     run.scaler.step(optimizer)
     run.scaler.update()
     return values
+
+
+def _accumulate_gradients(
+    run: Run, network: nn.Module, batches: Sequence[Batch], num_samples: float, device: torch.device
+) -> list[_Part]:
+    """Run the forward and backward pass of each micro-batch."""
+    parts = []
+    is_compiled_and_recomputed = run.is_recomputed and is_compilation_enabled()
+    for number, batch in enumerate(_micro_batches(run, batches, device), start=1):
+        share = len(batch["video_id"]) / num_samples
+        with accumulating(network, is_last=number == len(batches) * run.num_micro_batches):
+            with arithmetic(run.recipe.precision, device):
+                outputs = network(batch)
+            parts.append(_Part(share, {name: value.detach() for name, value in outputs.items()}))
+            with preserved_statistics(run.task) if is_compiled_and_recomputed else nullcontext():
+                # The shares of all processes add up to 1, but their gradients are averaged.
+                run.scaler.scale(outputs["loss"] * (share * num_processes())).backward()
+    return parts
+
+
+def _summarise_step(
+    parts: Sequence[_Part], optimizer: Optimizer, device: torch.device
+) -> _StepSummary:
+    optimised = (value for group in optimizer.param_groups for value in group["params"])
+    gradients = [value.grad for value in optimised if value.grad is not None]
+    # A sum is finite only if every entry is.
+    sums = [gradient.sum() for gradient in gradients]
+    norm = nn.utils.get_total_norm([gradient.to_dense() for gradient in gradients])
+    scalars = [value for part in parts for value in part.outputs.values()]
+    numbers = iter(_on_host([norm, *scalars, *sums], device))
+    grad_norm = next(numbers)
+    means = weighted_means(
+        [(share, {name: next(numbers) for name in outputs}) for share, outputs in parts]
+    )
+    return _StepSummary(means, grad_norm, has_overflowed=not all(map(math.isfinite, numbers)))
 
 
 def _on_host(scalars: Sequence[Tensor], device: torch.device) -> list[float]:

@@ -16,8 +16,9 @@ from pipelines.video.segments import recording_id
 log = logging.getLogger(__name__)
 
 NOTHING_LEFT_OUT = (
-    "No video is a copy of a test clip, or named like its group. Other footage of a test recording "
-    "can't be recognised, and would inflate the score: name it like its group, or remove it"
+    "No video was recognised as a copy of a test clip, or is named like its group. Re-encoded "
+    "copies and other footage of a test recording can't always be recognised, and would inflate "
+    "the score: name them like their group, or remove them"
 )
 # A schedule with less than this share of its least steps learns nothing.
 USELESS_SHARE = 0.1
@@ -70,11 +71,12 @@ def check_lengths(
     remedy = f"For today's defaults, delete {file.path} and repeat the command with your options"
     for training in inherited:
         is_useless = training.num_steps < USELESS_SHARE * training.min_steps
-        if is_useless and not Path("results", f"{file.pool}_{method}", "model.pt").exists():
+        if is_useless and not _has_begun(file, method):
+            values = (f"{key} to {as_yaml(value)}" for key, value in training.lengthened().items())
             raise ConfigError(
                 f"{training.key}: expected at least {training.min_steps} steps, found "
-                f"{training.num_steps}. Set presets.{file.name}.{training.key}.schedule.length to "
-                f"{training.min_length}. Or: {remedy}"
+                f"{training.num_steps}. {remedy}. Or, in presets.{file.name}, set "
+                + ", ".join(values)
             )
     faults = ["its schedule is too short for this folder"] if inherited else []
     longest_seconds = max(clip.duration_seconds for clip in clips)
@@ -83,3 +85,9 @@ def check_lengths(
         faults.append("it counts a long recording as one clip")
     if faults:
         log.warning(f"{file.path}: {', and '.join(faults)}. {remedy}, which trains again")
+
+
+def _has_begun(file: SettingsFile, method: str) -> bool:
+    """Return whether the method has finished, or any training of this file has begun."""
+    is_finished = Path("results", f"{file.pool}_{method}", "model.pt").exists()
+    return is_finished or any(Path("results").glob(f"*training/*/*/{file.name}*"))

@@ -74,6 +74,16 @@ class Training(NamedTuple):
             if value and not self._is_edited(name)
         }
 
+    def moved_drops(self) -> Section:
+        """Return the dotted key that moves inherited drops in proportion to the user's length."""
+        schedule, key = self.recipe.schedule, f"{self.key}.schedule"
+        if schedule.decay != "step" or self._is_edited("drops") or self._is_edited("unit"):
+            return {}
+        unedited = self.row.variant.preset.unedited.values
+        factor = schedule.length / at_path(unedited, f"{key}.length")
+        drops = [max(1, round(factor * drop)) for drop in schedule.drops]
+        return {f"{key}.drops": drops} if drops else {}
+
     def describe(self, num_stored_frames: int) -> str:
         """Return its steps, and how often it sees the folder's clips and footage."""
         text = (

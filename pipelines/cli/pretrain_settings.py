@@ -235,7 +235,9 @@ def fitted(file: SettingsFile, num_clips: int, num_labelled: int) -> SettingsFil
     for method in PAPER_METHODS:
         row = file.row(method)
         for training in trainings_of(row, num_clips, num_labelled):
-            if training.is_short and not training.has_edited_length:
+            if training.has_edited_length:
+                changes |= training.moved_drops()
+            elif training.is_short:
                 changes |= training.lengthened()
             flip, key = row.origin(FLIP), f"{training.key}.{FLIP}"
             can_flip = is_known(row.values, key) and not row.usage.disabled_by(key)

@@ -16,6 +16,7 @@ from pipelines.cli.pretrain_inputs import find_inputs
 from pipelines.cli.pretrain_schedules import MIN_EPOCHS, trainings_of
 from pipelines.cli.pretrain_settings import SettingsFile, fitted, for_few_videos, read_file
 from pipelines.costs.work import TypicalVideo
+from pipelines.data.catalog import remark_on_other_files
 from pipelines.io.errors import ConfigError
 from pipelines.plan.exports import export_network
 from pipelines.plan.ignored_edits import describe_ignored_edits
@@ -95,8 +96,18 @@ def test_a_lengthened_schedule_keeps_its_shape_and_an_edited_one_its_length(capl
 
     schedule = lengthened.recipe.schedule
     assert (lengthened.num_steps, schedule.length, schedule.drops) == (3000, 3840, (3072, 3648))
-    assert edited.recipe.schedule.length == 300
+    assert (edited.recipe.schedule.length, edited.recipe.schedule.drops) == (300, (240, 285))
     assert "3840" in caplog.text
+
+
+def test_edited_drops_stay_where_they_are():
+    key = "pretraining.video_la_idt_fixed.schedule"
+    after_a_run("video_la_idt", 200, "paper")
+    edit({f"{key}.length": 4000, f"{key}.drops": [100]})
+
+    edited = trainings(after_a_run("video_la_idt", 200), "video_la_idt", 200)[1]
+
+    assert edited.recipe.schedule.drops == (100,)
 
 
 def test_an_edit_of_a_generated_value_is_named(caplog):
@@ -130,6 +141,16 @@ def test_a_released_file_starts_no_training_of_two_steps():
 
     with pytest.raises(ConfigError, match=r"pretraining\.mosi\.schedule\.length"):
         pretrain_notices.check_lengths(file, "mosi", trainings(file, "mosi", 3), [RECORDING])
+
+
+def test_a_released_file_resumes_a_short_training(caplog):
+    write_released_file("paper")
+    Path(f"results/pretraining/0123456789ab/mosi/{NAME}.all/seed0").mkdir(parents=True)
+    file = after_a_run("mosi", 3)
+
+    pretrain_notices.check_lengths(file, "mosi", trainings(file, "mosi", 3), [RECORDING])
+
+    assert "too short" in caplog.text
 
 
 def planned(file, method):
@@ -229,3 +250,13 @@ def test_images_are_photos_or_frames_until_the_file_says_otherwise(
     assert (file.name, *inputs[1:]) == ("pool_pretrain", are_photos, are_numbered)
     assert len(inputs.videos.files) == (8 if are_photos else 1)
     assert find_inputs(Path("pool"), method).are_photos == (not are_photos or not are_numbered)
+
+
+def test_frames_that_are_one_video_are_not_called_ignored():
+    Path("pool").mkdir()
+    for number in range(8):
+        cv2.imwrite(f"pool/{number}.jpg", np.zeros((8, 8, 3), np.uint8))
+
+    file = read_file(find_inputs(Path("pool"), "modist").videos, "modist", None, "")
+
+    assert remark_on_other_files(file.name, file.settings.datasets[file.name]) == ""

@@ -126,8 +126,8 @@ def remark_on_other_files(name: str, stanza: Mapping[str, Any]) -> str:
         *Path.cwd().parents,
     ]:
         return ""  # The project is inside the root, so other files are expected.
-    if isinstance(options, FolderOptions) and options.files == (".",):
-        return ""  # The root itself is a video of numbered frames.
+    if adapter is folder_adapter.ADAPTER and folder_adapter.is_one_video(root):
+        return ""
     expected: list[Path] = []
     is_annotated = False
     if isinstance(options, CsvOptions):

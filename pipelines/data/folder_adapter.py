@@ -35,8 +35,8 @@ def list_videos(root: Path, options: FolderOptions) -> listing.Listing:
 
 
 def is_one_video(root: Path) -> bool:
-    """Return whether the root itself is a folder of frames."""
-    return bool(frames_in(root, with_png=True))
+    """Return whether the root itself is a folder of frames, and has no other video."""
+    return bool(frames_in(root, with_png=True)) and not listing.nameable_files(root, VIDEOS)[0]
 
 
 ADAPTER = listing.Adapter(list_videos, LAYOUT, ORIGIN, has_labels=False, splits=(SPLIT,))

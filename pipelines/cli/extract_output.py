@@ -11,7 +11,7 @@ from pipelines.artifacts.image_folder import ImageFolder, read_record
 from pipelines.artifacts.image_store import ImageStore
 from pipelines.artifacts.output_settings import FLOAT_FORMAT, KEYS, UNKNOWN, OutputSettings
 from pipelines.cli.extract_inputs import Videos
-from pipelines.cli.extract_settings import ExtractFile
+from pipelines.cli.extract_settings import DEFAULT_METHOD, ExtractFile
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.system import locked_folder
@@ -29,8 +29,10 @@ class Output:
     ) -> None:
         self._path, self._videos, self._name = path, videos, file.name
         self._record = path / IMAGE_RECORDS / "settings.json"
-        self._file_values = file.image_settings()
+        self._file_values, self._options = file.image_settings(), options
         self._settings = self._read()
+        if not file.path.exists():  # A file of this name in another working folder was not edited.
+            self._settings.by_file.pop(file.name, None)
         self.inherited = self._settings.inherited(
             file.name, self._file_values, file.saved_options(), options
         )
@@ -49,12 +51,14 @@ class Output:
         self.folder.check_owner()
         self._check_other_videos()
         self.folder.claim(self._videos.files)
+        # An edit of the file counts from now on, also if this command is interrupted.
+        self._settings.by_file.setdefault(self._name, self.values)
         self._write()
 
     def update(self, store: ImageStore) -> None:
         self._settings = settings = self._read()  # Another working folder may have written it.
         self._check_other_videos()
-        settings.by_file[self._name] = self._file_values
+        settings.by_file[self._name] = self.values
         settings.begin(self.folder.lists, self.values)
         self._write()
         outdated = [prefix for prefix in KEYS if settings.outdated(prefix, self.values)]
@@ -80,17 +84,21 @@ class Output:
             return OutputSettings()
         # Legacy (0.13, 0.14): a folder only names the settings file that last wrote to it.
         file = ExtractFile.read(self._name)
-        if self._videos.is_selection or not file.values:
+        # Those releases lacked today's default method, so a file that has it is newer.
+        is_released = file.values and DEFAULT_METHOD not in file.image_settings().values()
+        if self._videos.is_selection or not is_released:
             file = ExtractFile.read(owner.dataset)
         if not file.values:
             unknown = dict.fromkeys(self._file_values, UNKNOWN)
             return OutputSettings(by_prefix=dict.fromkeys(KEYS, unknown))
-        if self._videos.is_selection:
+        assumed = values = file.image_settings()
+        if self._videos.is_selection:  # The file may have the options of another folder by now.
+            assumed = values | self._options
             log.warning(
                 f"{self._path} has no record of its settings; assuming those of {file.path}"
+                + (", with the options that you gave" if assumed != values else "")
             )
-        values = file.image_settings()
-        return OutputSettings(values, {file.name: values}, dict.fromkeys(KEYS, values))
+        return OutputSettings(assumed, {file.name: values}, dict.fromkeys(KEYS, assumed))
 
     def _write(self) -> None:
         write_bytes(self._record, msgspec.json.encode(self._settings))

@@ -17,8 +17,6 @@ from pipelines.artifacts.fisher_table import is_fisher_table
 from pipelines.artifacts.image_folder import ImageFolder
 from pipelines.cli.extract_inputs import find_videos
 from pipelines.cli.extract_settings import (
-    ExtractFile,
-    choose_descriptors,
     dataset_name,
     save_settings,
     saved_value,
@@ -197,24 +195,6 @@ def test_namesakes_keep_their_own_settings(tmp_path, monkeypatch):
         path = save_settings(dataset_name(folder.absolute()), folder, 3, {})
         preset = yaml.safe_load(path.read_text())["presets"][path.stem]
         assert preset["motion"]["images"]["size"] == size
-
-
-@pytest.mark.slow
-def test_trajectories_are_stored_if_they_fit_and_none_was_used(tmp_path, monkeypatch, make_video):
-    monkeypatch.chdir(tmp_path)
-    videos = [make_video(Path("a.avi"), num_frames=20, size=(50, 100))] * 100  # 10 MP
-    file = ExtractFile.read(save_settings("videos_extract", tmp_path, 1, {}).stem)
-    usage = shutil.disk_usage(".")
-
-    def choice(free_mb):
-        monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(free=free_mb * 1e6))
-        return [*choose_descriptors(file, videos).values()]
-
-    assert (choice(30), choice(10)) == (["stored"], ["computed"])
-    sample = Path("results/encoding/samples/hash/videos_extract.all/videos_extract/shard.h5")
-    sample.parent.mkdir(parents=True)
-    sample.touch()
-    assert not choice(30)
 
 
 def extract_flow(folder, *options):

@@ -8,7 +8,7 @@ import pytest
 
 from pipelines.artifacts import index_artifact
 from pipelines.cli import extract as command
-from pipelines.cli.extract_settings import ExtractFile
+from pipelines.cli.extract_settings import ExtractFile, saved_value
 from pipelines.cli.main import build_parser, main
 from pipelines.cli.settings_file import LOCK
 from pipelines.io.errors import ConfigError
@@ -107,6 +107,43 @@ def test_a_folder_of_an_earlier_release_has_the_settings_of_its_file(motion):
     Path("videos_extract.yaml").unlink()
     with pytest.raises(ConfigError, match="unknown"):
         motion("flow videos/a.avi -o copy")
+
+
+def test_options_correct_what_is_assumed_of_an_earlier_release(motion):
+    motion("flow videos/a.avi --size 32 -o small")
+    motion("flow videos/a.avi --size 40 -o big")
+    Path("small/.motion/images/settings.json").unlink()
+
+    assert motion("flow videos/day/b.avi --size 32 -o small") == 32
+    assert motion("flow videos/a.avi -o small") == 32
+
+
+def test_a_newer_file_does_not_replace_the_method_of_an_earlier_release(motion):
+    motion("flow videos/a.avi --method tvl1 -o out")
+    Path("out/.motion/images/settings.json").unlink()
+    motion("frames videos -o frames")
+
+    motion("flow videos -o out")
+
+    assert saved_value("videos_extract", "motion.flow.source") == "tvl1"
+
+
+def test_the_file_of_a_stopped_run_has_the_folders_settings_and_takes_edits(motion):
+    motion("flow videos/a.avi --size 32 -o out")
+    with patch.object(command, "_make", side_effect=SystemExit), pytest.raises(SystemExit):
+        motion("flow videos -o out")
+
+    assert saved_value("videos_extract", "motion.images.size") == 32
+    edit_size(40)
+    assert motion("flow videos -o out") == 40
+
+
+def test_a_new_file_is_no_edit_of_a_former_one(motion):
+    motion("flow videos --size 32 -o out")
+    Path("videos_extract.yaml").unlink()
+    shutil.rmtree(".snakemake")
+
+    assert motion("flow videos -o out") == 32
 
 
 def test_unpacking_lets_other_commands_run(motion):

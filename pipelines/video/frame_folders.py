@@ -68,12 +68,13 @@ def extracted_from(folder: Path) -> Owner | None:
 def without_extracted(root: Path, folders: list[str]) -> list[str]:
     """Drop the folders below `root` that `motion extract` has made from others below `root`."""
     resolved, owner_of = root.resolve(), cache(lambda above: extracted_from(root / above))
+    paths = {resolved / folder for folder in folders}
 
     def is_extracted(folder: Path) -> bool:
         for out in folder.parents[:-1]:
-            if (owner := owner_of(out)) and owner.root.is_relative_to(resolved):
-                is_among_originals = (resolved / out).is_relative_to(owner.root)
-                return is_among_originals or (owner.root / folder.relative_to(out)).is_dir()
+            if owner := owner_of(out):
+                original = owner.root / folder.relative_to(out)
+                return original in paths and original != resolved / folder
         return False
 
     return [folder for folder in folders if not is_extracted(Path(folder))]

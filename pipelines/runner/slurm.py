@@ -72,7 +72,8 @@ def shorten_pauses(workflow: Snakemake, settings: Snakemake) -> None:
     """Space the plugin's queries by its rate limit, since a run ends only after a pause."""
     # At Ctrl-C, the plugin misses the jobs that wait for that limit. `Queue` cancels them instead,
     # but neither the tasks of an array nor the jobs of another cluster.
-    if settings.array_jobs or any(is_elsewhere(rule.resources) for rule in workflow.rules):
+    resources = (dict(rule.resources.items()) for rule in workflow.rules)
+    if settings.array_jobs or any(map(is_elsewhere, resources)):
         return
     seconds, remote = settings.init_seconds_before_status_checks, workflow.remote_execution_settings
     # If Slurm forgets ended jobs within three pauses, the plugin must go on choosing `sacct`.
@@ -178,7 +179,8 @@ def _usable_sizes(
     share = num_usable // max(1, num_gpus)
     if num_gpus and reserved.num_cpus:
         share -= share % reserved.threads_per_core  # Slurm allocates whole cores.
-        # A job keeps its only worker, even if that leaves another GPU idle.
+        # A job keeps two cores, for its main process and one loader worker, even if too few then
+        # remain to use every GPU of the node.
         share = max(share, min(2, num_cpus // num_gpus))
     return {
         "cores_per_node": num_usable,

@@ -291,7 +291,7 @@ def test_jobs_that_only_the_plugin_cancels_keep_its_pauses(monkeypatch, options)
 def pause_and_rate(seconds, array_jobs=None, resources=None):
     settings = SimpleNamespace(init_seconds_before_status_checks=seconds, array_jobs=array_jobs)
     remote = SimpleNamespace(max_status_checks_per_second=10)
-    rules = [SimpleNamespace(resources=resources or {})]
+    rules = [SimpleNamespace(resources=Resources.from_mapping(resources or {}))]
     slurm.shorten_pauses(SimpleNamespace(remote_execution_settings=remote, rules=rules), settings)
     return settings.init_seconds_before_status_checks, remote.max_status_checks_per_second
 

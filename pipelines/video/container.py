@@ -381,6 +381,12 @@ class VideoContainer:
             steps = [step for step in steps if step <= LONGEST_STEP]
         return sum(steps) / max(1, len(steps))
 
+    @property
+    def has_empty_entries(self) -> bool:
+        """Whether this is an AVI that declares the rate of its entries, and not of its frames."""
+        rate = self._stream.average_rate
+        return bool(self._is_avi and rate and self.fps != float(rate))
+
     def _in_frames(self, num_entries: int) -> int:
         """Convert a number of index entries to frames.
 

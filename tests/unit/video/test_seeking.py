@@ -1,6 +1,7 @@
 """A seek gives the frames and times that decoding from the start gives, in every container."""
 
 import io
+from contextlib import closing
 from fractions import Fraction
 from itertools import islice
 
@@ -11,6 +12,7 @@ from PIL import Image
 
 from pipelines.labs.events.event_volumes import event_volume
 from pipelines.labs.labelling.sprite_sheets import LAYOUTS, SpriteSheets
+from pipelines.video.container import VideoContainer
 from pipelines.video.decoding import VideoReader
 from pipelines.video.film_strip import NUM_FRAMES, film_strip, still
 from pipelines.video.timeline import read_video_timeline
@@ -122,6 +124,10 @@ def test_an_avi_with_several_entries_per_frame(tmp_path, monkeypatch, codec, ent
         assert read(reader) == [(number / FPS, number) for number in range(150)]
     assert read_video_timeline(path).seconds == pytest.approx(150 / FPS, abs=1 / FPS)
     check_seeks(path, 30)
+    # Only this file's stored features are extracted again.
+    for video in (plain, path):
+        with closing(VideoContainer(video, is_header_only=True)) as file:
+            assert file.has_empty_entries == (video == path)
 
 
 @pytest.mark.slow

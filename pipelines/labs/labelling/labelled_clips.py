@@ -99,13 +99,11 @@ class ClipFolder:
         new = {path: row for path, row in folder.rows.items() if path not in known}
         if not self._has_classes(folder, has_pool):
             if ignored := max((row["label"] for row in new.values()), default=""):
-                log.warning("Folder %s is not taken for a class: its clips have no label", ignored)
+                log.warning(
+                    "Folder %s is not taken for a class. If it is one, give its clips that label",
+                    ignored,
+                )
             new = {path: {"video": row["video"], "label": ""} for path, row in new.items()}
-        elif not any(row["label"] for row in (*rows.values(), *record.rows.values())):
-            # Nothing has been labelled, so an earlier run's guess does not bind this one.
-            for path in rows.keys() & folder.rows.keys():
-                if label := folder.rows[path]["label"]:
-                    new[path] = rows[path] | {"label": label}
         if not new:
             return
         classes = {row["label"] for row in folder.rows.values()} - {""}

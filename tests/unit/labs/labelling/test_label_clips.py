@@ -192,27 +192,23 @@ def test_folders_keep_their_classes_while_too_few_clips_can_be_split(tmp_path, p
         assert sorted(ClipFolder(tmp_path / "clips", pool).read_labels().values()) == labels
 
 
-@pytest.mark.parametrize("pools", [(None, "pool"), ("pool", None)])
 @pytest.mark.parametrize(("name", "labels"), [("wave", ["wave"] * 2), ("raw", [])])
-def test_a_lone_folder_is_a_class_or_not_in_any_order_of_runs(
-    tmp_path, caplog, pools, name, labels
-):
+def test_the_command_says_whether_a_lone_folder_is_a_class(tmp_path, caplog, name, labels):
     for seconds, path in enumerate([f"clips/{name}/1", f"clips/{name}/2", "pool/3"], 1):
         write_clip(tmp_path / f"{path}.avi", "down", seconds)
 
-    for pool in pools:
-        clips = ClipFolder(tmp_path / "clips", pool and tmp_path / pool)
+    clips = ClipFolder(tmp_path / "clips", tmp_path / "pool")
 
     assert [*clips.read_labels().values()] == labels
     assert name in caplog.messages[-1]
 
 
-def test_a_lone_folder_becomes_a_class_beside_a_second_one(tmp_path):
-    for seconds, path in enumerate(["a/1", "b/2"], 1):
+def test_clips_to_label_get_no_class_when_a_class_folder_is_added(tmp_path):
+    for seconds, path in enumerate(["raw/1", "wave/2"], 1):
         write_clip(tmp_path / f"{path}.avi", "down", seconds)
         clips = ClipFolder(tmp_path)
 
-    assert [*clips.read_labels().values()] == ["a", "b"]
+    assert [*clips.read_labels().values()] == ["wave"]
 
 
 @pytest.mark.parametrize("is_cleared", [False, True])

@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipelines.io.atomic import write_bytes
+from pipelines.io.errors import PipelineError
 from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage
 from pipelines.settings.methods import RANDOM_ROWS, as_built, method_name
 
@@ -25,7 +26,9 @@ def rename_baselines(target: str, backbone: str) -> None:
     except (OSError, ValueError, KeyError):  # The comparison is then made again.
         return
     for report in (Path("results", pattern.format(target)) for pattern in REPORTS):
-        with suppress(FileNotFoundError):
+        if report.suffix == ".csv" and {*backbone} & {",", '"'}:
+            continue  # The cell would need quotes.
+        with suppress(OSError, PipelineError):  # It may be missing, or write-protected.
             if report.stat().st_mtime_ns >= settings.stat().st_mtime_ns:
                 _rename(report, html.escape(backbone) if report.suffix == ".html" else backbone)
 

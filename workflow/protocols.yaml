@@ -107,7 +107,7 @@ idt_finetuning_ucf101:
     finetuning: {trainable: {freeze: 2}}
     methods: &hara {random: {trainable: all}, supervised: {trainable: last_1}}
     test: &five_clips {num_clips: 5, num_crops: 1, placement: random, window: short_side, average: softmax}
-idt_finetuning_hmdb51: # the first two blocks are frozen
+idt_finetuning_hmdb51: # the stem and the first two blocks are frozen
   evaluation:
     <<: *idt_finetuning
     finetuning: {trainable: {freeze: 3}}

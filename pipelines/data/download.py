@@ -114,7 +114,7 @@ def _download_missing(
     archives_of = {urls: _read_list(urls)[:num_archives] for urls in source.archive_lists}
     files = [*source.files, *chain(*archives_of.values())]
     if not (missing := _missing(source, files, root)):
-        log.info("Nothing to download. To get deleted videos again, delete the %s folders.", STATE)
+        log.info("Nothing to download. To check for deleted videos, delete the %s folders.", STATE)
         return
     needless: Collection[RemoteFile] = ()
     present = nameable(find_video_files(root, with_frames=True))[0] if root.is_dir() else []

@@ -64,7 +64,7 @@ class ClipOrderOptions(Config):
 
 
 class ClipOrderRecipe(PretrainingRecipe, kw_only=True, tag_field="objective", tag="clip_order"):
-    """Clip order prediction (VCOP, Xu et al. 2019), equal to MotionFit's lambda = 0 on RGB.
+    """Clip order prediction (VCOP, Xu et al. 2019) on RGB: MotionFit's loss without its labels.
 
     As in VCOP's code, it trains for 300 epochs at a constant learning rate and selects the best
     checkpoint on the validation set.

@@ -1,5 +1,6 @@
-# K as a fraction of the preset's, which is the paper's 6000. video_la_idt_fixed has the clusters of
-# clustering.vectors; its options.kmeans has no effect, and only keeps the hashes of finished runs.
+# Each row multiplies the preset's number of clusters K, which is 6000 in the paper. video_la_idt_fixed takes its
+# clusters from clustering.vectors, and ignores its own options.kmeans. The rows still set that option, since
+# removing it would change the hashes of finished runs.
 title: number of clusters K and of clusterings m (Video LA + IDT, Table 6)
 base: idt_table5
 printed: Table 6

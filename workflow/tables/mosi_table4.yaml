@@ -1,5 +1,5 @@
-# Images are stored at the 320 px to which section 3.3 resizes them. Without ImageNet, the rows vary the amount of the
-# target's source in the same proportions.
+# Images are stored at the 320 px to which section 3.3 resizes them. If ImageNet is missing, the rows pretrain on
+# parts of the target's `source` instead, in proportion to the paper's numbers of images per class.
 title: pretraining on single images (MoSI, Table 4)
 base: mosi_table2a
 printed: Table 4

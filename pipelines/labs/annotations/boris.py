@@ -70,7 +70,8 @@ class Session(NamedTuple):
     name: str
     videos: Sequence[PlacedVideo]
     events: Sequence[Event]  # on the observation's clock
-    parts: Sequence[Observation]  # of each video inside the time interval, without events
+    # The part of each video inside BORIS's "observation time interval". Their events are empty.
+    parts: Sequence[Observation]
     remedy: str = OFFSET_REMEDY  # advice in the warning about events outside all videos
 
 

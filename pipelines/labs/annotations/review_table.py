@@ -165,7 +165,8 @@ def _find_edited_classes(
     if renamed and (unused := without_names(scheme.behaviours, labels)):
         sidecar = read_sidecar(path)
         proposed = sidecar.proposed_classes if sidecar else set()
-        if renamed := renamed - proposed:  # The others are of an earlier round's model.
+        # A class that an earlier round's model has proposed is no new name by the reviewer.
+        if renamed := renamed - proposed:
             return added - renamed, proposed.intersection(without_names(unused, marked))
     return added, set()
 

@@ -47,8 +47,11 @@ def unread_edits(file: SettingsFile, method: str) -> list[str]:
 def name_rewritten(file: SettingsFile, method: str) -> None:
     """Name the generated values that change, in case the user has edited them."""
     values, usage = file.generated(), file.row(method).usage
+    written = dict(leaves(file.values.get("presets", {}).get(file.name, {})))
     for key, saved in SettingsFile.read(file.name).generated().items():
-        if values.get(key) != saved and usage.reads(key):
+        schedule = key.rpartition(".")[0]
+        follows_edit = f"{schedule}.length" in written
+        if values.get(key) != saved and usage.reads(key) and not follows_edit:
             log.warning(
                 f"{key} is no longer {as_yaml(saved)}: each run fits it to the folder. To choose "
                 f"it yourself, set it in presets.{file.name}"
@@ -67,6 +70,10 @@ def check_lengths(
                 f"{training.min_length} {training.recipe.schedule.unit}"
             )
     # Legacy (0.14): its files have neither fitted schedules nor segments.
+    for training in () if file.is_fitted else trainings:
+        for key, drops in training.moved_drops().items():
+            if drops != [*training.recipe.schedule.drops]:
+                log.warning(f"{key} don't follow your length; in proportion, they would be {drops}")
     inherited = [training for training in short if not training.has_edited_length]
     remedy = f"For today's defaults, delete {file.path} and repeat the command with your options"
     for training in inherited:

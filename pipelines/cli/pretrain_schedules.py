@@ -77,7 +77,7 @@ class Training(NamedTuple):
     def moved_drops(self) -> Section:
         """Return the dotted key that moves inherited drops in proportion to the user's length."""
         schedule, key = self.recipe.schedule, f"{self.key}.schedule"
-        if schedule.decay != "step" or self._is_edited("drops") or self._is_edited("unit"):
+        if schedule.decay != "step" or self._is_edited("drops"):
             return {}
         unedited = self.row.variant.preset.unedited.values
         factor = schedule.length / at_path(unedited, f"{key}.length")

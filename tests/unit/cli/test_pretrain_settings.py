@@ -100,6 +100,30 @@ def test_a_lengthened_schedule_keeps_its_shape_and_an_edited_one_its_length(capl
     assert "3840" in caplog.text
 
 
+def test_drops_follow_a_length_in_another_unit_without_a_notice(caplog):
+    key = "pretraining.video_la_idt_fixed.schedule"
+    after_a_run("video_la_idt", 200, "paper")
+    edit({f"{key}.length": 20_000, f"{key}.unit": "steps"})
+
+    file = fitted(read_file(VIDEOS, "video_la_idt", None, ""), 200, 40)
+    pretrain_notices.name_rewritten(file, "video_la_idt")
+
+    assert trainings(file, "video_la_idt", 200)[1].recipe.schedule.drops == (16_000, 19_000)
+    assert key not in caplog.text
+
+
+def test_a_released_file_learns_that_its_drops_stay(caplog):
+    write_released_file("paper")
+    edit({"pretraining.video_la_idt_fixed.schedule.length": 400})
+    file = after_a_run("video_la_idt", 240_000)
+
+    found = trainings(file, "video_la_idt", 240_000)
+    pretrain_notices.check_lengths(file, "video_la_idt", found, [CLIP])
+
+    assert found[1].recipe.schedule.drops == (160, 190)
+    assert "[320, 380]" in caplog.text
+
+
 def test_edited_drops_stay_where_they_are():
     key = "pretraining.video_la_idt_fixed.schedule"
     after_a_run("video_la_idt", 200, "paper")

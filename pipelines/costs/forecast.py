@@ -123,7 +123,7 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
     times: dict[tuple[Job, bool, bool], JobTime] = {}
     for (summary, members), line in zip(groups, table.to_dict("records"), strict=True):
         is_on_gpu = num_gpus > 0 and pd.notna(line["gpu_hours"])
-        hours = _compute_hours(summary, line, is_on_gpu, compute["jobs_per_gpu"])
+        hours = _local_hours(summary, line, is_on_gpu, compute["jobs_per_gpu"])
         if pd.isna(hours):
             unmeasured |= {summary.rule} if summary.work else set()
             continue
@@ -162,7 +162,7 @@ def _without_cost_model(jobs: Mapping[Job, Demand]) -> set[str]:
     return slow - {*WORK, *SECONDS_BY_VIDEO, *SMALL_RULES, "train_student", "train_network"}
 
 
-def _compute_hours(
+def _local_hours(
     group: Jobs, line: Mapping[Any, float], is_on_gpu: bool, jobs_per_gpu: int
 ) -> float:
     """Scale a line of the estimate to a shared GPU or to this machine's core; NaN if unmeasured."""

@@ -138,7 +138,7 @@ class Adoption:
         is_made = any(map(os.path.exists, map(str, job.outputs)))
         if address:
             return self._adopt_hashed(job, is_made, are_current)
-        return self._adopt_fixed(job, is_made, are_current)
+        return self._adopt_at_fixed_path(job, is_made, are_current)
 
     def _are_current(self, paths: Iterable[str]) -> bool:
         """Migrate all of these files, even after one that must be recomputed."""
@@ -151,7 +151,7 @@ class Adoption:
         self._move(job)
         return self._adopt_record(job, record, are_current)
 
-    def _adopt_fixed(self, job: Job, is_made: bool, are_current: bool) -> bool:
+    def _adopt_at_fixed_path(self, job: Job, is_made: bool, are_current: bool) -> bool:
         """Give a job with a fixed output path its settings file."""
         settings = job.stage.path if job.function else None
         if settings and settings.exists():

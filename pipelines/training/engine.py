@@ -392,7 +392,7 @@ def _share_settings(num_threads: int, device: torch.device) -> None:
         torch.cuda.set_device(device)
 
 
-class _Part(NamedTuple):
+class _MicroBatchResult(NamedTuple):
     """A micro-batch of a step."""
 
     share: float  # of the step's samples in all processes
@@ -441,7 +441,7 @@ def take_step(
 
 def _accumulate_gradients(
     run: Run, network: nn.Module, batches: Sequence[Batch], num_samples: float, device: torch.device
-) -> list[_Part]:
+) -> list[_MicroBatchResult]:
     """Run the forward and backward pass of each micro-batch."""
     parts = []
     is_compiled_and_recomputed = run.is_recomputed and is_compilation_enabled()
@@ -450,7 +450,9 @@ def _accumulate_gradients(
         with accumulating(network, is_last=number == len(batches) * run.num_micro_batches):
             with arithmetic(run.recipe.precision, device):
                 outputs = network(batch)
-            parts.append(_Part(share, {name: value.detach() for name, value in outputs.items()}))
+            parts.append(
+                _MicroBatchResult(share, {name: value.detach() for name, value in outputs.items()})
+            )
             with preserved_statistics(run.task) if is_compiled_and_recomputed else nullcontext():
                 # The shares of all processes add up to 1, but their gradients are averaged.
                 run.scaler.scale(outputs["loss"] * (share * num_processes())).backward()
@@ -458,7 +460,7 @@ def _accumulate_gradients(
 
 
 def _summarise_step(
-    parts: Sequence[_Part], optimizer: Optimizer, device: torch.device
+    parts: Sequence[_MicroBatchResult], optimizer: Optimizer, device: torch.device
 ) -> _StepSummary:
     optimised = (value for group in optimizer.param_groups for value in group["params"])
     gradients = [value.grad for value in optimised if value.grad is not None]

@@ -102,7 +102,7 @@ def find_events(
     criterion, out = make_criterion(min_gap, min_bout), output_path(out, [*ENDINGS, ".mp4"])
     variable_file = make_variable_file(variables)
     if variable_file or independent:
-        _require_budget("variables" if variable_file else "independent", out)
+        _require_event_file("variables" if variable_file else "independent", out)
     videos, folder = checked_paths(videos), None
     if not isinstance(model, Model):
         folder, model = Path(model), load_model(model, "cpu")
@@ -139,7 +139,7 @@ def find_events(
     return events
 
 
-def _require_budget(name: str, out: Path | None) -> None:
+def _require_event_file(name: str, out: Path | None) -> None:
     if not out or out.suffix == ".mp4":
         raise ConfigError(
             f"{option(name)} is for the time budget; give an event file in {option('out')}"

@@ -87,7 +87,7 @@ def clips_in_folders(
     spellings = one_spelling(row["label"] for row in rows.values() if row["label"])
     for row in rows.values():
         row["label"] = spellings.get(row["label"], "")
-    _correct_groups(rows, options)
+    _group_by_recording(rows, options)
     remarks += [*joined_names(spellings), *left_out]
 
     all_rows = {**rows}
@@ -115,7 +115,7 @@ def _distinct_files(
     return [*paths.values()], {*copies.values()}, remarks
 
 
-def _correct_groups(rows: Rows, options: CsvOptions) -> None:
+def _group_by_recording(rows: Rows, options: CsvOptions) -> None:
     """Replace the groups that folders gave with those of the `recording` setting, if any."""
     recordings = recordings_of(rows, options)
     # A single folder that contains every clip is not a recording.

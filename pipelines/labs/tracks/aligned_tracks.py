@@ -109,7 +109,9 @@ def read_aligned_tracks(
         stride = guess or 1
     boxes = _in_every_frame(boxes, stride, times, is_last_of_stride=tracks.is_relative)
     body = body_length(boxes, size)
-    remarks += _report_off_motion(share_on_motion(boxes, body, size, changes), path, video)
+    remarks += _report_boxes_without_motion(
+        share_on_motion(boxes, body, size, changes), path, video
+    )
     if poses := _poses(tracks, frames, stride, times, body, drops_stray_points):
         poses.points[:] *= scale
         poses.points[:] += offset
@@ -143,7 +145,7 @@ def _report_unstated_stride(
         )
 
 
-def _report_off_motion(share: float | None, path: Path, video: Path) -> Iterator[str]:
+def _report_boxes_without_motion(share: float | None, path: Path, video: Path) -> Iterator[str]:
     if share is not None and share < MIN_ON_MOTION:
         yield (
             f"{path}: the boxes don't follow the motion in {video.name} ({100 * share:.0f} % of "

@@ -11,7 +11,7 @@ from pipelines.artifacts.image_folder import ImageFolder, read_record
 from pipelines.artifacts.image_store import ImageStore
 from pipelines.artifacts.output_settings import FLOAT_FORMAT, KEYS, UNKNOWN, OutputSettings
 from pipelines.cli.extract_inputs import Videos
-from pipelines.cli.extract_settings import DEFAULT_METHOD, ExtractFile
+from pipelines.cli.extract_settings import DEFAULT_METHOD, METHOD_KEYS, ExtractFile
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.system import locked_folder
@@ -29,10 +29,15 @@ class Output:
     ) -> None:
         self._path, self._videos, self._name = path, videos, file.name
         self._record = path / IMAGE_RECORDS / "settings.json"
-        self._file_values, self._options = file.image_settings(), options
+        self._file_values = file.image_settings()
+        saved = ExtractFile.read(file.name)
+        self._saved_values = saved.image_settings() if saved.values else self._file_values
+        self._keeps_record = not self._is_released_selection()
         self._settings = self._read()
-        if not file.path.exists():  # A file of this name in another working folder was not edited.
+        if not saved.values:  # A file of this name in another working folder is no edit.
             self._settings.by_file.pop(file.name, None)
+        if not videos.is_selection:  # The file may have been edited before it met this folder.
+            self._settings.by_file.setdefault(file.name, file.initial_image_settings())
         self.inherited = self._settings.inherited(
             file.name, self._file_values, file.saved_options(), options
         )
@@ -51,14 +56,12 @@ class Output:
         self.folder.check_owner()
         self._check_other_videos()
         self.folder.claim(self._videos.files)
-        # An edit of the file counts from now on, also if this command is interrupted.
-        self._settings.by_file.setdefault(self._name, self.values)
         self._write()
 
     def update(self, store: ImageStore) -> None:
         self._settings = settings = self._read()  # Another working folder may have written it.
         self._check_other_videos()
-        settings.by_file[self._name] = self.values
+        settings.by_file[self._name] = self._file_values
         settings.begin(self.folder.lists, self.values)
         self._write()
         outdated = [prefix for prefix in KEYS if settings.outdated(prefix, self.values)]
@@ -77,31 +80,45 @@ class Output:
                     "them all, extract all its videos in one command; or choose another folder (-o)"
                 )
 
+    def _is_released_selection(self) -> bool:
+        """Legacy (0.14): return whether single videos are added to those that it wrote singly.
+
+        Their settings are unknown, since one file served any number of folders. So such a folder
+        gets no record, until a command names the whole folder of videos.
+        """
+        owner = extracted_from(self._path)
+        if self._record.exists() or not owner or not self._videos.is_selection:
+            return False
+        file = ExtractFile.read(owner.dataset)
+        return bool(file.values) and file.lists_files()
+
     def _read(self) -> OutputSettings:
         if self._record.exists():
             return read_record(self._record, OutputSettings)
-        if not (owner := extracted_from(self._path)):
+        if not (owner := extracted_from(self._path)) or not self._keeps_record:
             return OutputSettings()
         # Legacy (0.13, 0.14): a folder only names the settings file that last wrote to it.
-        file = ExtractFile.read(self._name)
-        # Those releases lacked today's default method, so a file that has it is newer.
-        is_released = file.values and DEFAULT_METHOD not in file.image_settings().values()
-        if self._videos.is_selection or not is_released:
-            file = ExtractFile.read(owner.dataset)
+        if not self._videos.is_selection:
+            return self._as_released(owner.dataset)
+        file = ExtractFile.read(owner.dataset)
         if not file.values:
             unknown = dict.fromkeys(self._file_values, UNKNOWN)
             return OutputSettings(by_prefix=dict.fromkeys(KEYS, unknown))
-        assumed = values = file.image_settings()
-        if self._videos.is_selection:  # The file may have the options of another folder by now.
-            assumed = values | self._options
-            log.warning(
-                f"{self._path} has no record of its settings; assuming those of {file.path}"
-                + (", with the options that you gave" if assumed != values else "")
-            )
-        return OutputSettings(assumed, {file.name: values}, dict.fromkeys(KEYS, assumed))
+        log.warning(f"{self._path} has no record of its settings; assuming those of {file.path}")
+        values = file.image_settings()
+        return OutputSettings(values, {file.name: values}, dict.fromkeys(KEYS, values))
+
+    def _as_released(self, last_writer: str) -> OutputSettings:
+        """Legacy (0.14): return the settings that it would have given the whole folder."""
+        values = dict(self._saved_values)
+        if last_writer != self._name:  # The file may be new, and its default was tvl1 then.
+            values |= {key: "tvl1" for key in METHOD_KEYS.values() if values[key] == DEFAULT_METHOD}
+        by_file = {self._name: self._saved_values}
+        return OutputSettings(values, by_file, dict.fromkeys(KEYS, values))
 
     def _write(self) -> None:
-        write_bytes(self._record, msgspec.json.encode(self._settings))
+        if self._keeps_record:
+            write_bytes(self._record, msgspec.json.encode(self._settings))
 
 
 def describe(values: Section, keys: Sequence[str] = ()) -> str:

@@ -109,32 +109,42 @@ def test_a_folder_of_an_earlier_release_has_the_settings_of_its_file(motion):
         motion("flow videos/a.avi -o copy")
 
 
-def test_options_correct_what_is_assumed_of_an_earlier_release(motion):
+def test_single_videos_of_an_earlier_release_take_any_options(motion):
     motion("flow videos/a.avi --size 32 -o small")
     motion("flow videos/a.avi --size 40 -o big")
-    Path("small/.motion/images/settings.json").unlink()
+    (record := Path("small/.motion/images/settings.json")).unlink()
 
     assert motion("flow videos/day/b.avi --size 32 -o small") == 32
-    assert motion("flow videos/a.avi -o small") == 32
+    assert not record.exists()
 
 
-def test_a_newer_file_does_not_replace_the_method_of_an_earlier_release(motion):
+def test_one_video_does_not_change_a_whole_folder_of_an_earlier_release(motion):
+    motion("frames videos --size 40 -o out")
+    Path("out/.motion/images/settings.json").unlink()
+
+    with pytest.raises(ConfigError, match="size"):
+        motion("frames videos/a.avi --size 32 -o out")
+
+    assert motion("frames videos -o out") == 40
+
+
+def test_a_newer_file_does_not_replace_the_method_of_an_earlier_release(motion, caplog):
     motion("flow videos/a.avi --method tvl1 -o out")
     Path("out/.motion/images/settings.json").unlink()
     motion("frames videos -o frames")
 
     motion("flow videos -o out")
 
-    assert saved_value("videos_extract", "motion.flow.source") == "tvl1"
+    assert "motion.flow.source: tvl1" in caplog.text
+    assert saved_value("videos_extract", "motion.flow.source") == "tvl1-dis"
 
 
-def test_the_file_of_a_stopped_run_has_the_folders_settings_and_takes_edits(motion):
+def test_an_edit_counts_although_the_file_has_not_met_the_folder(motion):
     motion("flow videos/a.avi --size 32 -o out")
-    with patch.object(command, "_make", side_effect=SystemExit), pytest.raises(SystemExit):
-        motion("flow videos -o out")
+    motion("flow videos")
 
-    assert saved_value("videos_extract", "motion.images.size") == 32
     edit_size(40)
+
     assert motion("flow videos -o out") == 40
 
 

@@ -106,7 +106,7 @@ class ClipFolder:
             new = {path: {"video": row["video"], "label": ""} for path, row in new.items()}
         if not new:
             return
-        classes = {row["label"] for row in folder.rows.values()} - {""}
+        classes = {row["label"] for row in (rows | new).values()} - {""}
         if len(classes) == 1 and any(row["label"] for row in new.values()):
             log.warning(
                 "Folder %s is taken for a class. If it is none, clear its labels in %s",

@@ -203,12 +203,13 @@ def test_the_command_says_whether_a_lone_folder_is_a_class(tmp_path, caplog, nam
     assert name in caplog.messages[-1]
 
 
-def test_clips_to_label_get_no_class_when_a_class_folder_is_added(tmp_path):
+def test_clips_to_label_get_no_class_when_a_class_folder_is_added(tmp_path, caplog):
     for seconds, path in enumerate(["raw/1", "wave/2"], 1):
         write_clip(tmp_path / f"{path}.avi", "down", seconds)
         clips = ClipFolder(tmp_path)
 
     assert [*clips.read_labels().values()] == ["wave"]
+    assert "wave is taken for a class" in caplog.text
 
 
 @pytest.mark.parametrize("is_cleared", [False, True])

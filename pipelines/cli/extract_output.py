@@ -9,7 +9,7 @@ import msgspec
 
 from pipelines.artifacts.image_folder import ImageFolder, read_record
 from pipelines.artifacts.image_store import ImageStore
-from pipelines.artifacts.output_settings import FLOAT_FORMAT, KEYS, UNKNOWN, OutputSettings
+from pipelines.artifacts.output_settings import FLOAT_FORMAT, KEYS, OutputSettings
 from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.extract_settings import DEFAULT_METHOD, METHOD_KEYS, ExtractFile
 from pipelines.io.atomic import write_bytes
@@ -56,6 +56,11 @@ class Output:
         self.folder.check_owner()
         self._check_other_videos()
         self.folder.claim(self._videos.files)
+        if not self._keeps_record:
+            log.warning(
+                f"{self._path} has no record of its settings, so these videos may get others than "
+                "the rest. Give its options again, or name the whole folder of videos once"
+            )
         self._write()
 
     def update(self, store: ImageStore) -> None:
@@ -81,40 +86,25 @@ class Output:
                 )
 
     def _is_released_selection(self) -> bool:
-        """Legacy (0.14): return whether single videos are added to those that it wrote singly.
+        """Legacy (0.14): return whether single videos are added to a folder that it wrote.
 
-        Their settings are unknown, since one file served any number of folders. So such a folder
+        Its settings are unknown, since one file served any number of folders. So such a folder
         gets no record, until a command names the whole folder of videos.
         """
-        owner = extracted_from(self._path)
-        if self._record.exists() or not owner or not self._videos.is_selection:
-            return False
-        file = ExtractFile.read(owner.dataset)
-        return bool(file.values) and file.lists_files()
+        is_released = not self._record.exists() and bool(extracted_from(self._path))
+        return is_released and self._videos.is_selection
 
     def _read(self) -> OutputSettings:
         if self._record.exists():
             return read_record(self._record, OutputSettings)
-        if not (owner := extracted_from(self._path)) or not self._keeps_record:
+        if not extracted_from(self._path):
             return OutputSettings()
         # Legacy (0.13, 0.14): a folder only names the settings file that last wrote to it.
-        if not self._videos.is_selection:
-            return self._as_released(owner.dataset)
-        file = ExtractFile.read(owner.dataset)
-        if not file.values:
-            unknown = dict.fromkeys(self._file_values, UNKNOWN)
-            return OutputSettings(by_prefix=dict.fromkeys(KEYS, unknown))
-        log.warning(f"{self._path} has no record of its settings; assuming those of {file.path}")
-        values = file.image_settings()
-        return OutputSettings(values, {file.name: values}, dict.fromkeys(KEYS, values))
-
-    def _as_released(self, last_writer: str) -> OutputSettings:
-        """Legacy (0.14): return the settings that it would have given the whole folder."""
+        # It gets what 0.14 would have given it, which lacked today's default method.
         values = dict(self._saved_values)
-        if last_writer != self._name:  # The file may be new, and its default was tvl1 then.
-            values |= {key: "tvl1" for key in METHOD_KEYS.values() if values[key] == DEFAULT_METHOD}
-        by_file = {self._name: self._saved_values}
-        return OutputSettings(values, by_file, dict.fromkeys(KEYS, values))
+        values |= {key: "tvl1" for key in METHOD_KEYS.values() if values[key] == DEFAULT_METHOD}
+        by_prefix = dict.fromkeys(KEYS, values) if self._keeps_record else {}
+        return OutputSettings(values, {self._name: self._saved_values}, by_prefix)
 
     def _write(self) -> None:
         if self._keeps_record:

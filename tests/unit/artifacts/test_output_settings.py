@@ -98,17 +98,6 @@ def test_a_half_rewritten_folder_takes_no_single_video(motion, is_interrupted):
     assert motion("flow videos -o out") == motion("flow videos/a.avi -o out") == 40
 
 
-def test_a_folder_of_an_earlier_release_has_the_settings_of_its_file(motion):
-    motion("flow videos --size 32 -o out")
-    Path("out/.motion/images/settings.json").unlink()
-    shutil.copytree("out", "copy")
-
-    assert motion("flow videos/a.avi -o out") == 32
-    Path("videos_extract.yaml").unlink()
-    with pytest.raises(ConfigError, match="unknown"):
-        motion("flow videos/a.avi -o copy")
-
-
 def test_single_videos_of_an_earlier_release_take_any_options(motion):
     motion("flow videos/a.avi --size 32 -o small")
     motion("flow videos/a.avi --size 40 -o big")
@@ -118,14 +107,13 @@ def test_single_videos_of_an_earlier_release_take_any_options(motion):
     assert not record.exists()
 
 
-def test_one_video_does_not_change_a_whole_folder_of_an_earlier_release(motion):
+def test_a_folder_of_an_earlier_release_gets_its_record_from_all_videos(motion, caplog):
     motion("frames videos --size 40 -o out")
     Path("out/.motion/images/settings.json").unlink()
 
-    with pytest.raises(ConfigError, match="size"):
-        motion("frames videos/a.avi --size 32 -o out")
-
-    assert motion("frames videos -o out") == 40
+    assert motion("frames videos/a.avi --size 32 -o out") == 32
+    assert "no record" in caplog.text
+    assert motion("frames videos -o out") == motion("frames videos/a.avi -o out") == 40
 
 
 def test_a_newer_file_does_not_replace_the_method_of_an_earlier_release(motion, caplog):

@@ -32,7 +32,10 @@ class Output:
         self._file_values = file.image_settings()
         saved = ExtractFile.read(file.name)
         self._saved_values = saved.image_settings() if saved.values else self._file_values
-        self._keeps_record = not self._is_released_selection()
+        # Legacy (0.14): its folders have no record, and one settings file served several of them.
+        # So only a command on the whole folder of videos can record their settings.
+        self.is_released = not self._record.exists() and bool(extracted_from(path))
+        self._keeps_record = not (self.is_released and videos.is_selection)
         self._settings = self._read()
         if not saved.values:  # A file of this name in another working folder is no edit.
             self._settings.by_file.pop(file.name, None)
@@ -59,7 +62,8 @@ class Output:
         if not self._keeps_record:
             log.warning(
                 f"{self._path} has no record of its settings, so these videos may get others than "
-                "the rest. Give its options again, or name the whole folder of videos once"
+                "the rest. Give the options that it was written with. To record them, give them "
+                "once with the whole folder of videos"
             )
         self._write()
 
@@ -84,15 +88,6 @@ class Output:
                     f"({describe(written, keys)}), found {describe(self.values, keys)}. To rewrite "
                     "them all, extract all its videos in one command; or choose another folder (-o)"
                 )
-
-    def _is_released_selection(self) -> bool:
-        """Legacy (0.14): return whether single videos are added to a folder that it wrote.
-
-        Its settings are unknown, since one file served any number of folders. So such a folder
-        gets no record, until a command names the whole folder of videos.
-        """
-        is_released = not self._record.exists() and bool(extracted_from(self._path))
-        return is_released and self._videos.is_selection
 
     def _read(self) -> OutputSettings:
         if self._record.exists():

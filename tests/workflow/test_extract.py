@@ -87,7 +87,7 @@ def test_a_test_set_gets_the_encoder_of_its_training_set(tmp_path, monkeypatch, 
     train, test = (pd.read_csv(name, index_col="video") for name in ("train.csv", "test.csv"))
     assert train.shape == (3, 2000)
     assert len([*Path("logs").glob("*/encode_fisher/*.log")]) <= 4  # No shard was empty.
-    assert any(Path("results/trajectories/tracks").glob("*/videos_extract/*.h5"))
+    assert not any(Path("results/trajectories/tracks").glob("*/*/*.h5"))  # They could fill a disk.
     pd.testing.assert_frame_equal(test, train[:1])
     assert is_fisher_table(Path("train.csv"))  # So the next run may replace it.
 

@@ -241,14 +241,17 @@ def _spans(document: Element) -> dict[Element, Span]:
 
 def _aligned_spans(annotations: Sequence[Element], times: dict[str, float]) -> dict[Element, Span]:
     """Look up the spans of a tier's time slots, after adding the unaligned slots to `times`."""
-    slots = [(one.get("TIME_SLOT_REF1", ""), one.get("TIME_SLOT_REF2", "")) for one in annotations]
+    slots = [
+        (element.get("TIME_SLOT_REF1", ""), element.get("TIME_SLOT_REF2", ""))
+        for element in annotations
+    ]
     for chain in _chains(slots, [start for start, _ in slots if start in times], times):
         if len(chain) > 2 and chain[-1] in times:
             pieces = _equal_parts((times[chain[0]], times[chain[-1]]), len(chain) - 1)
             times |= {slot: start for slot, (start, _) in zip(chain, pieces, strict=False)}
     return {
-        one: (times[start], times[end])
-        for one, (start, end) in zip(annotations, slots, strict=True)
+        element: (times[start], times[end])
+        for element, (start, end) in zip(annotations, slots, strict=True)
         if start in times and end in times
     }
 
@@ -257,8 +260,10 @@ def _reference_spans(
     annotations: Sequence[Element], parents: Mapping[str, Span]
 ) -> dict[Element, Span]:
     """Divide each parent's span among the annotations of a tier that refer to it."""
-    parts = {one.get("ANNOTATION_ID", f"#{n}"): one for n, one in enumerate(annotations)}
-    links = [(one.get("PREVIOUS_ANNOTATION", ""), name) for name, one in parts.items()]
+    parts = {
+        element.get("ANNOTATION_ID", f"#{n}"): element for n, element in enumerate(annotations)
+    }
+    links = [(element.get("PREVIOUS_ANNOTATION", ""), name) for name, element in parts.items()]
     first_parts = [name for previous, name in links if previous not in parts]
     spans: dict[Element, Span] = {}
     for names in _chains(links, first_parts):

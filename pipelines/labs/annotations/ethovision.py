@@ -73,9 +73,9 @@ def _raw_data_layout(
     titles = [_GROUP.sub("", unicodedata.normalize("NFKC", text)) for text in header.cells]
     titles[times] = "time_s"
     cells = map(str.casefold, header.cells)
-    others = [n for n, text in enumerate(cells) if text and not text.endswith(" time")]
-    flags = {n: [flag_of(row.cells[n]) for row in rows] for n in others}
-    binary = [n for n in others if flags[n].count(None) < 0.1 * len(rows)]
+    non_time_columns = [n for n, text in enumerate(cells) if text and not text.endswith(" time")]
+    flags = {n: [flag_of(row.cells[n]) for row in rows] for n in non_time_columns}
+    binary = [n for n in non_time_columns if flags[n].count(None) < 0.1 * len(rows)]
     labels = [n for n in binary if not _COMPUTED.match(titles[n])]
     ignored = [titles[n] for n in flags if n not in labels]
     header = Row(header.line, titles)

@@ -156,7 +156,9 @@ def _events(
     events += [entry.until(entry.time) for entry in entries["point"]]
     for entry in unpaired:
         row = starts.get(entry) or stops[entry]
-        is_last = all(one[1:] != entry[1:] or one <= entry for one in starts)
+        is_last = all(
+            start_entry[1:] != entry[1:] or start_entry <= entry for start_entry in starts
+        )
         end = last_stop if is_last else math.nan
         if row.values.get("duration") and has_one_unit:
             end = entry.time + seconds(row, "duration")

@@ -63,10 +63,10 @@ def _choose_animals(
 ) -> tuple[dict[str, str], tuple[str, ...]]:
     """Return the track of each labelled subject of a recording, and the tracks to train on."""
     by_key, track_of, watched = {class_key(track): track for track in tracks}, {**names}, set[str]()
-    for one in observations:
-        named = {s: by_key[class_key(s)] for s in one.subjects if class_key(s) in by_key}
+    for observation in observations:
+        named = {s: by_key[class_key(s)] for s in observation.subjects if class_key(s) in by_key}
         watched.update(named.values())
-        if one.is_complete:  # An animal without events was labelled too.
+        if observation.is_complete:  # An animal without events was labelled too.
             track_of |= named
     # In focal sampling the other animals are not annotated, so exclude them from training.
     return track_of, tuple(sorted({*track_of.values()} or watched) or tracks)

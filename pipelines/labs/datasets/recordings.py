@@ -351,9 +351,17 @@ def _encode_observed(
 
 def _observed_subjects(recording: Recording, observations: Sequence[Observation]) -> list[str]:
     """Return "", the subjects with events, and the tracked ones that were labelled without any."""
-    subjects = {"", *(event.subject for one in observations for event in one.events)}
+    subjects = {
+        "",
+        *(event.subject for observation in observations for event in observation.events),
+    }
     if recording.tracks:
-        complete = {name for one in observations if one.is_complete for name in one.subjects}
+        complete = {
+            name
+            for observation in observations
+            if observation.is_complete
+            for name in observation.subjects
+        }
         subjects |= complete & recording.tracks.names.keys()
     return sorted(subjects)
 
@@ -412,13 +420,16 @@ def _add_groups(
     recordings: Sequence[Recording], cells: Iterable[AnswerCell]
 ) -> tuple[list[Recording], set[str]]:
     """Give recordings without a group that of their answers; also return their paths."""
-    ungrouped = {one.path for one in recordings if one.group == one.path}
+    ungrouped = {recording.path for recording in recordings if recording.group == recording.path}
     groups = {
         cell.path: cell.value
         for cell in cells
         if cell.column.casefold() == "group" and cell.path in ungrouped
     }
-    return [replace(one, group=groups.get(one.path, one.group)) for one in recordings], {*groups}
+    return [
+        replace(recording, group=groups.get(recording.path, recording.group))
+        for recording in recordings
+    ], {*groups}
 
 
 def _add_tracks(

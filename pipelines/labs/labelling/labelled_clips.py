@@ -94,9 +94,11 @@ class ClipFolder:
         if record.splits:
             return
         rows = table.by_clip()
-        known = rows | record.rows
-        folder = clips_in_folders(self._root, files, self._options, record.class_folder, known)
-        new = {path: row for path, row in folder.rows.items() if path not in known}
+        listed_rows = rows | record.rows
+        folder = clips_in_folders(
+            self._root, files, self._options, record.class_folder, listed_rows
+        )
+        new = {path: row for path, row in folder.rows.items() if path not in listed_rows}
         if not self._has_classes(folder, has_pool):
             if ignored := max((row["label"] for row in new.values()), default=""):
                 log.warning(

@@ -298,8 +298,8 @@ def _report_removed_animals(
 def _report_removed_classes(
     review: SearchTable, corrections: Collection[Corrections]
 ) -> Iterator[str]:
-    used = {event.label for one in corrections for event in one.events}
-    marks = [mark for one in corrections for mark in one.review.marks]
+    used = {event.label for correction in corrections for event in correction.events}
+    marks = [mark for correction in corrections for mark in correction.review.marks]
     search = search_path(review.path, review.sidecar)
     command = command_line(["motion", "label", search, "--table", review.path])
     emptied = without_names(review.classes & review.sidecar.proposed_classes, used)

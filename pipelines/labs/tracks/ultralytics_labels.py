@@ -70,16 +70,19 @@ def read_labels(by_video: Mapping[str, dict[int, Path]], request: Request) -> Tr
     ]
     is_polygon = _are_polygons(lines, folder)
     detections = _split_off_ids(lines, is_polygon)
-    frames, subjects = [one.frame for one in detections], [one.track_id for one in detections]
+    frames, subjects = (
+        [detection.frame for detection in detections],
+        [detection.track_id for detection in detections],
+    )
     if is_polygon:
-        boxes = np.array([_box_around(one.values) for one in detections], np.float32)
+        boxes = np.array([_box_around(detection.values) for detection in detections], np.float32)
     else:
-        values = np.array([one.values[:4] for one in detections], np.float32)
+        values = np.array([detection.values[:4] for detection in detections], np.float32)
         boxes = boxes_at(values[:, :2], values[:, 2:])
     tracks = by_row(folder, subjects, frames, boxes)
     # A single value after the box is its confidence.
     if not is_polygon and len(detections[0].values) > 5:
-        values = np.array([one.values[4:] for one in detections], np.float32)
+        values = np.array([detection.values[4:] for detection in detections], np.float32)
         points = _ultralytics_points(values, boxes)
         animals = [*map(tracks.subjects.index, subjects)]
         for name, positions in zip(numbered(len(points)), points, strict=True):

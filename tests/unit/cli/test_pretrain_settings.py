@@ -117,10 +117,10 @@ def test_a_released_file_learns_that_its_drops_stay(caplog):
     edit({"pretraining.video_la_idt_fixed.schedule.length": 400})
     file = after_a_run("video_la_idt", 240_000)
 
-    found = trainings(file, "video_la_idt", 240_000)
-    pretrain_notices.check_lengths(file, "video_la_idt", found, [CLIP])
+    stages = trainings(file, "video_la_idt", 240_000)
+    pretrain_notices.check_lengths(file, "video_la_idt", stages, [CLIP])
 
-    assert found[1].recipe.schedule.drops == (160, 190)
+    assert stages[1].recipe.schedule.drops == (160, 190)
     assert "[320, 380]" in caplog.text
 
 

@@ -2,7 +2,7 @@
 
 import posixpath
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
@@ -30,8 +30,8 @@ def leaking_videos(
 ) -> set[str]:
     """Return the ids of the `videos` that are copies of test clips, or of their recordings.
 
-    A copy has a clip's bytes or frames, or else its name and length, as after transcoding. The
-    segments of a recording leak together.
+    A copy has a clip's bytes or frames, or else its name and length, as after transcoding. With a
+    name such as `1.mp4`, it must also look alike. The segments of a recording leak together.
     """
     tests = [clip for clip in clips if "test" in map(clip.roles.get, tested.splits)]
     groups = {clip.group for clip in tests if clip.group}
@@ -49,6 +49,7 @@ def leaking_videos(
     }
     remaining = [file for file in files if file.path not in leaking]
     leaking |= _with_same_frames(remaining, root, held, tested.root)
+    leaking |= _similar_namesakes(remaining, root, held, tested.root)
     return {video.video_id for video in videos if video.path in leaking}
 
 
@@ -117,3 +118,26 @@ def _with_same_frames(
     copies = identical_clips(Path(), [*paths_by_file, *clip_files]) if paths_by_file else []
     files = {file for same in copies if not clip_files.isdisjoint(same) for file in same}
     return {path for file, path in paths_by_file.items() if file in files}
+
+
+def _similar_namesakes(
+    videos: Sequence[ProbedVideo], root: str, clips: Sequence[ProbedVideo], clips_root: str
+) -> set[str]:
+    """Return the paths of the `videos` that look like a clip of the same name and length."""
+    from pipelines.video.similar_clips import similar_to_any  # slow to load
+
+    originals = _by_name_and_length(clips)
+    copies = set()
+    for key, paths in _by_name_and_length(videos).items():
+        if key in originals:
+            paths_by_file = {Path(root, path): path for path in paths}
+            clip_files = [Path(clips_root, path) for path in originals[key]]
+            copies |= {paths_by_file[file] for file in similar_to_any([*paths_by_file], clip_files)}
+    return copies
+
+
+def _by_name_and_length(videos: Sequence[ProbedVideo]) -> dict[tuple[str, int], set[str]]:
+    paths = defaultdict(set)
+    for video in videos:
+        paths[PurePosixPath(video.path).stem, video.num_frames].add(video.path)
+    return paths

@@ -1,5 +1,7 @@
 from dataclasses import replace
 
+import cv2
+import numpy as np
 import pytest
 
 from pipelines.data.held_out_videos import TestClips, leaking_videos
@@ -51,12 +53,41 @@ def test_copies_and_recordings_of_test_clips_leak(tmp_path, make_video):
         ("a/74225.avi", "74225.mp4", True),
     ],
 )
-def test_only_a_distinctive_name_identifies_a_copy(clip, candidate, is_copy):
+def test_only_a_distinctive_name_identifies_a_copy_by_itself(clip, candidate, is_copy):
     clips = [video(clip, "x", role="test"), video("b/take.avi", "y", role="train")]
 
     ids = leaking_videos([video(candidate, "z")], "pool", clips, TestClips("clips", ("s",)))
 
     assert bool(ids) == is_copy
+
+
+def film(path, seed, speed=1, prepare=lambda frame: frame):
+    """Write a fixed camera's view of a disc that moves from a random place."""
+    background = cv2.resize(np.random.default_rng(0).integers(0, 120, (6, 8, 3), "u1"), (128, 96))
+    start, step = np.random.default_rng(seed).uniform([[40, 25], [-3, -2]], [[88, 70], [3, 2]])
+    frames = [
+        prepare(cv2.circle(background.copy(), centre.astype(int), 14, (255, 255, 255), -1))
+        for centre in start + speed * np.outer(range(12), step)
+    ]
+    path.parent.mkdir(parents=True, exist_ok=True)
+    writer = cv2.VideoWriter(path, cv2.VideoWriter.fourcc(*"mp4v"), 12, frames[0].shape[1::-1])
+    for frame in frames:
+        writer.write(frame)
+    writer.release()
+
+
+@pytest.mark.parametrize("speed", [0, 1])
+def test_a_common_name_identifies_a_copy_that_looks_alike(tmp_path, speed):
+    film(tmp_path / "clips/wave/17.mp4", 1, speed)
+    film(tmp_path / "pool/17.avi", 1, speed, lambda frame: cv2.resize(frame, (48, 48)))
+    film(tmp_path / "pool/square/17.mp4", 1, speed, lambda frame: frame[:, 16:112].copy())
+    film(tmp_path / "pool/monday/17.mp4", 2, speed)
+    pool = [video(path, path) for path in ("17.avi", "square/17.mp4", "monday/17.mp4")]
+    clips, tested = [video("wave/17.mp4", "x", role="test")], str(tmp_path / "clips")
+
+    ids = leaking_videos(pool, str(tmp_path / "pool"), clips, TestClips(tested, ("s",)))
+
+    assert ids == {"17.avi", "square/17.mp4"}
 
 
 def test_the_segments_and_pieces_of_a_test_recording_leak():
@@ -72,3 +103,13 @@ def test_the_segments_and_pieces_of_a_test_recording_leak():
     ids = leaking_videos([*segments, *pieces], "pool", clips, TestClips("clips", ("s",)))
 
     assert ids == {leak.video_id for leak in (*segments[:4], pieces[0])}
+
+
+def test_the_same_motion_in_another_scene_is_no_copy(tmp_path, make_video):
+    make_video(tmp_path / "clips/wave/1.avi", seed=1)
+    make_video(tmp_path / "pool/1.avi", seed=2)
+    clips, tested = [video("wave/1.avi", "x", role="test")], str(tmp_path / "clips")
+
+    pool = [video("1.avi", "y")]
+
+    assert not leaking_videos(pool, str(tmp_path / "pool"), clips, TestClips(tested, ("s",)))

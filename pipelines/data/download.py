@@ -161,29 +161,36 @@ def _needless_of_kinetics(
 
     This writes nothing into `root`: tables would break a subset in class folders.
     """
+    # CVDF lacks some videos too, so a small gap is filled only on request: that is, if the tables
+    # are there and no finished download is on record, as after deleting the `.downloads` folders.
+    has_tables = all(file.has_videos for file in missing)
+    fills_gaps = has_tables and not (root / STATE / FINISHED).exists()
+    max_lacking = 0.0 if fills_gaps else MAX_SKIPPED_FRACTION
     # No table lists the replacements, so any video in their folder stands for all.
     folders = {video.path.partition("/")[0] for video in present}
     folders -= {urls.folder for urls in archives_of}
     for urls, files in archives_of.items():
         num_done = sum(_is_done(file, root) for file in files)
         is_resumed = num_done and unfinished_marker(root / urls.folder)
-        if num_done < len(files) and not is_resumed and _has_part(urls, present, root):
+        if num_done < len(files) and not is_resumed and _has_part(urls, present, root, max_lacking):
             folders.add(urls.folder)
     videos = (file for file in missing if file.has_videos and file.folder in folders)
     return {file for file in videos if not _saved_path(file, root).is_file()}
 
 
-def _has_part(urls: RemoteFile, present: Sequence[VideoFile], root: Path) -> bool:
-    """Compare the videos with the publisher's table of an archive list. CVDF lacks some too."""
+def _has_part(
+    urls: RemoteFile, present: Sequence[VideoFile], root: Path, max_lacking: float
+) -> bool:
+    """Return whether at most a share of the publisher's table of an archive list is lacking."""
     with tempfile.TemporaryDirectory() as folder:
         fetch(urllib.parse.urljoin(urls.url, urls.table), table := Path(folder, "table.csv"))
         num_lacking, total = kinetics.count_lacking(table, [video.path for video in present])
     _log_lack(root, num_lacking, total, f" of {Path(urls.table).name}")
-    is_enough = num_lacking <= MAX_SKIPPED_FRACTION * total
+    is_enough = num_lacking <= max_lacking * total
     if is_enough and num_lacking:
         log.warning(
-            "These are not downloaded, since CVDF lacks some too. To add videos, save archives of "
-            f"{urls.url} in {root / urls.folder}, and run the same command again."
+            "These are not downloaded, since CVDF lacks some too. To download the whole part, "
+            f"delete the {STATE} folders in {root}, and run the same command again."
         )
     return is_enough
 

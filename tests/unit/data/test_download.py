@@ -448,6 +448,17 @@ def test_a_saved_archive_fills_a_small_gap_in_kinetics(nearly_complete):
     assert (len(listing("kinetics400").videos), fetched(nearly_complete)) == (3, [])
 
 
+def test_deleting_the_records_fills_a_small_gap_in_kinetics(nearly_complete):
+    motion("kinetics400")
+    assert fetched(nearly_complete) == []
+
+    shutil.rmtree("data/kinetics400/.downloads")
+    motion("kinetics400")
+
+    assert len(listing("kinetics400").videos) == 4
+    assert "part v.tar.gz" not in fetched(nearly_complete)
+
+
 def test_an_interrupted_download_is_completed_however_little_it_lacks(kinetics, monkeypatch):
     monkeypatch.setattr(download, "MAX_SKIPPED_FRACTION", 0.7)
     archive = kinetics.files.pop(path := "/kinetics/400/train/part c.tar.gz")

@@ -9,7 +9,7 @@ import logging
 import os
 import re
 import zlib
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple, TypeVar
@@ -18,6 +18,7 @@ from urllib.parse import unquote
 import msgspec
 
 from pipelines.artifacts.image_store import PREFIXES, ImageSeries, ImageStore
+from pipelines.artifacts.output_settings import WrittenWith
 from pipelines.io.atomic import rename, write_bytes
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.file_identity import digest_if_present, digest_of
@@ -31,6 +32,7 @@ log = logging.getLogger(__name__)
 LISTS = {"img": "rgb_list.txt", "flow_x": "flow_list.txt", "edges": "edges_list.txt"}
 LISTS["flow"] = "float_flow_list.txt"
 PARTIAL = ".partial-image"
+SETTINGS = ".settings"  # The suffix of the file beside a series' record.
 Record = TypeVar("Record")
 
 
@@ -50,7 +52,7 @@ class ImageFolder:
 
     def claim(self, videos: Iterable[str]) -> None:
         """Raise a PipelineError unless these videos' images can be written without any loss."""
-        self.check_owner()
+        self._check_owner()
         for path in self.lists.values():
             if path.exists() and origin_of(path) is None:
                 raise _not_ours(path)
@@ -69,7 +71,7 @@ class ImageFolder:
             root = Path(os.path.relpath(root, self._path.resolve()))
         write_bytes(self._records / OWNER, os.fsencode(f"{self._dataset}\n{root.as_posix()}"))
 
-    def check_owner(self) -> None:
+    def _check_owner(self) -> None:
         if not (owner := extracted_from(self._path)):
             return
         dataset, videos = owner
@@ -80,15 +82,22 @@ class ImageFolder:
                 f"{dataset}.yaml, and delete {self._records / OWNER}"
             )
 
-    def has_other_videos(self, prefix: str, videos: Iterable[str]) -> bool:
-        return bool(self._other_records(prefix, [*map(unquote, videos)]))
+    def written_with(self, except_for: Iterable[str] = ()) -> list[WrittenWith | None]:
+        """Return the settings of the videos' series; None for those of release 0.14 or earlier."""
+        videos = [*map(unquote, except_for)]
+        records = (path for prefix in self.lists for path in self._other_records(prefix, videos))
+        paths = (path.with_suffix(SETTINGS) for path in sorted(records))
+        return [_read_record(path, WrittenWith) if path.exists() else None for path in paths]
 
     def update(
-        self, store: ImageStore, keeps_other_videos: bool = False, outdated: Collection[str] = ()
+        self,
+        store: ImageStore,
+        keeps_other_videos: bool = False,
+        settings: Mapping[str, WrittenWith] | None = None,
     ) -> None:
         """Write the missing images and the lists, and remove the outdated images.
 
-        `outdated` has the prefixes of the files that were written with other settings.
+        `settings` are those of `store`, by prefix.
         """
         self.claim(key.partition("/")[2] for key in store.index)
         # An id escapes commas and percent signs, which a folder keeps.
@@ -98,7 +107,7 @@ class ImageFolder:
         counts = {prefix: dict[str, int]() for prefix in self._prefixes}
         for prefix in self._prefixes:
             for path in self._other_records(prefix, video_ids):
-                record = read_record(path, _Record)
+                record = _read_record(path, _Record)
                 if keeps_other_videos:
                     counts[prefix][record.video] = len(record.series.checksums)
                 else:
@@ -106,10 +115,10 @@ class ImageFolder:
         for video, video_id in counted(video_ids.items(), len(video_ids), "unpack images"):
             for prefix in self._prefixes:
                 counts[prefix][video] = self._write_series(store, video_id, video, prefix)
+            self._write_settings(video, settings or {})
         write_files({path: _format_list(counts[prefix]) for prefix, path in self.lists.items()})
-        for prefix in sorted(LISTS.keys() - self.lists.keys()):
-            path = self._path / LISTS[prefix]
-            if (self._has_removed_images or prefix in outdated) and path.exists():
+        for path in sorted({self._path / name for name in LISTS.values()} - {*self.lists.values()}):
+            if self._has_removed_images and path.exists():
                 log.warning(f"Extract the images in {path} again too, unless you just have")
         if unlisted := [*filter(_has_space, video_ids)]:
             log.warning(
@@ -121,7 +130,7 @@ class ImageFolder:
         """Return the number of images."""
         folder, record_path = self._path / video, self._record_path(video, prefix)
         record = _Record(video, store.series(video_id, prefix))
-        former = read_record(record_path, _Record) if record_path.exists() else None
+        former = _read_record(record_path, _Record) if record_path.exists() else None
         if record != former:
             if former:
                 self._remove_images(former)
@@ -137,6 +146,13 @@ class ImageFolder:
                 (folder / PARTIAL).write_bytes(store.read_file(video_id, prefix, index))
                 rename(folder / PARTIAL, folder / name)
         return len(record.series.checksums)
+
+    def _write_settings(self, video: str, settings: Mapping[str, WrittenWith]) -> None:
+        for prefix, written_with in settings.items():
+            path = self._record_path(video, prefix).with_suffix(SETTINGS)
+            content = msgspec.json.encode(written_with)
+            if not path.exists() or path.read_bytes() != content:
+                write_bytes(path, content)
 
     def add_preview(self, video: str, write: Callable[[Path], None]) -> None:
         """Let `write` make a video's preview, unless it exists. It goes with its images."""
@@ -160,6 +176,7 @@ class ImageFolder:
 
     def _remove_video(self, record_path: Path, record: _Record) -> None:
         self._remove_images(record)
+        record_path.with_suffix(SETTINGS).unlink(missing_ok=True)
         record_path.unlink()
         with suppress(OSError):  # A folder has other files.
             for folder in (Path(record.video), *Path(record.video).parents[:-1]):
@@ -186,7 +203,7 @@ class ImageFolder:
         return self._records / prefix / f"{digest_of(video.encode())[:16]}.json"
 
 
-def read_record(path: Path, kind: type[Record]) -> Record:
+def _read_record(path: Path, kind: type[Record]) -> Record:
     try:
         return msgspec.json.decode(path.read_bytes(), type=kind)
     except msgspec.DecodeError as error:

@@ -1,10 +1,10 @@
-"""The settings with which a folder of images was written, which later commands take over."""
+"""The settings with which a video's images were written."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 
 import msgspec
 
-from pipelines.settings.sections import Section, is_within, leaves
+from pipelines.settings.sections import Section, is_within
 
 _FRAMES = ("frames.target_fps", "frames.max_frames", "motion.images.size")
 _IMAGES = (*_FRAMES, "motion.images.format", "motion.images.jpeg_quality")
@@ -21,51 +21,16 @@ KEYS = {
         *(f"motion.edges.{key}" for key in ("kind", "flow", "frame_gap")),
     ),
 }
-UNKNOWN = "unknown"
 
 
-def image_settings(preset: Section) -> Section:
-    """Return the values that decide any images, by dotted key."""
-    keys = {key for keys in KEYS.values() for key in keys}
-    return {key: value for key, value in leaves(preset) if is_within(key, keys)}
+class WrittenWith(msgspec.Struct):
+    """The settings of one series of files."""
+
+    values: Section  # by dotted key
+    origin: str  # Identifies the settings file that chose them.
 
 
-class OutputSettings(msgspec.Struct):
-    """Values of `image_settings`."""
-
-    latest: Section = {}
-    by_file: dict[str, Section] = {}  # Each settings file's, when it was last used for the folder.
-    # Those of the files. A kind lags behind `latest` until it is extracted again.
-    by_prefix: dict[str, Section] = {}
-
-    def inherited(
-        self, name: str, values: Section, options: Section, given: Collection[str]
-    ) -> Section:
-        """Return the folder's values that override those of the settings file `name`.
-
-        The keys that are `given` as options count instead, and so do the user's edits of the file.
-        `options` are the values that earlier commands, as for other folders, have saved there.
-        """
-        before = self.by_file.get(name, values)
-        inherited = {}
-        for key, value in values.items():
-            is_edited = value not in (before.get(key, value), options.get(key, UNKNOWN))
-            if not is_edited and key not in given and self.latest.get(key, value) != value:
-                inherited[key] = self.latest[key]
-        return inherited
-
-    def outdated(self, prefix: str, values: Section) -> list[str]:
-        """Return the keys in which the files with this prefix differ from `values`."""
-        written = self.by_prefix.get(prefix, {})
-        return [
-            key
-            for key, value in values.items()
-            if is_within(key, KEYS.get(prefix, ())) and written.get(key, value) != value
-            if key != FLOAT_FORMAT or value  # Flow images leave float flow as it is.
-        ]
-
-    def begin(self, prefixes: Iterable[str], values: Section) -> None:
-        """Note that these files are being rewritten: an interruption leaves them mixed."""
-        self.latest = values
-        for prefix in prefixes:
-            self.by_prefix[prefix] = values | dict.fromkeys(self.outdated(prefix, values), UNKNOWN)
+def of_prefixes(values: Section, prefixes: Iterable[str] = KEYS) -> Section:
+    """Return those of a preset's values, by dotted key, that decide files with these prefixes."""
+    keys = {key for prefix in prefixes for key in KEYS[prefix]}
+    return {key: value for key, value in values.items() if is_within(key, keys)}

@@ -1,22 +1,24 @@
-"""The folder of images that `motion extract` writes, which has one set of settings."""
+"""The folder of images that `motion extract` writes, whose videos should have equal settings.
+
+A folder of videos and a list of its files have separate settings files. So a value that the
+command's file leaves open is taken from the images that another file has written. Any other value
+counts, with a warning if it differs from that of the remaining videos.
+"""
 
 import logging
-from collections.abc import Sequence
+import os
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 
-import msgspec
-
-from pipelines.artifacts.image_folder import ImageFolder, read_record
+from pipelines.artifacts.image_folder import ImageFolder
 from pipelines.artifacts.image_store import ImageStore
-from pipelines.artifacts.output_settings import FLOAT_FORMAT, KEYS, OutputSettings
+from pipelines.artifacts.output_settings import FLOAT_FORMAT, WrittenWith, of_prefixes
 from pipelines.cli.extract_inputs import Videos
-from pipelines.cli.extract_settings import DEFAULT_METHOD, METHOD_KEYS, ExtractFile
-from pipelines.io.atomic import write_bytes
-from pipelines.io.errors import ConfigError, listed
+from pipelines.cli.extract_settings import METHOD_KEYS, ExtractFile
+from pipelines.io.errors import listed
+from pipelines.io.file_identity import digest_of
 from pipelines.io.system import locked_folder
 from pipelines.settings.sections import Section
-from pipelines.video.frame_folders import IMAGE_RECORDS, extracted_from
 
 log = logging.getLogger(__name__)
 
@@ -27,27 +29,22 @@ class Output:
     def __init__(
         self, path: Path, kind: str, videos: Videos, file: ExtractFile, options: Section
     ) -> None:
-        self._path, self._videos, self._name = path, videos, file.name
-        self._record = path / IMAGE_RECORDS / "settings.json"
-        self._file_values = file.image_settings()
-        saved = ExtractFile.read(file.name)
-        self._saved_values = saved.image_settings() if saved.values else self._file_values
-        # Legacy (0.14): its folders have no record, and one settings file served several of them.
-        # So only a command on the whole folder of videos can record their settings.
-        self.is_released = not self._record.exists() and bool(extracted_from(path))
-        self._keeps_record = not (self.is_released and videos.is_selection)
-        self._settings = self._read()
-        if not saved.values:  # A file of this name in another working folder is no edit.
-            self._settings.by_file.pop(file.name, None)
-        if not videos.is_selection:  # The file may have been edited before it met this folder.
-            self._settings.by_file.setdefault(file.name, file.initial_image_settings())
-        self.inherited = self._settings.inherited(
-            file.name, self._file_values, file.saved_options(), options
+        self._path, self._videos = path, videos
+        self._own = WrittenWith(
+            file.image_settings(), digest_of(os.fsencode(file.path.resolve()))[:16]
         )
-        self.values = self._file_values | self.inherited
-        if kind == "flow_images" and self.values[FLOAT_FORMAT]:
-            kind = "float_flow"
+        self._open_keys = {*file.unchanged_keys()} - {*options}
         self.folder = ImageFolder(path, file.name, videos.root, kind)
+        if kind == "flow_images":
+            float_folder = ImageFolder(path, file.name, videos.root, "float_flow")
+            inherits_float = FLOAT_FORMAT in self._inherited_from(float_folder).values
+            has_images = self.folder.lists["flow_x"].exists()
+            if self._own.values[FLOAT_FORMAT] or (inherits_float and not has_images):
+                self.folder = float_folder
+        inherited = self._inherited_from(self.folder)
+        self.inherited = inherited.values
+        self.values = self._own.values | self.inherited
+        self._origin = inherited.origin if self.inherited else self._own.origin
 
     @staticmethod
     def lock(path: Path) -> AbstractContextManager[None]:
@@ -55,56 +52,55 @@ class Output:
         return locked_folder(path) if path.is_dir() else nullcontext()
 
     def claim(self) -> None:
-        """Raise a PipelineError if the images would replace others' files, or mix settings."""
-        self.folder.check_owner()
-        self._check_other_videos()
+        """Raise a PipelineError if the images would replace others' files; warn of a mixture."""
         self.folder.claim(self._videos.files)
-        if not self._keeps_record:
+        if not self._videos.is_selection:
+            return  # The command rewrites all videos.
+        others = self.folder.written_with(except_for=self._videos.files)
+        if None in others:
             log.warning(
                 f"{self._path} has no record of its settings, so these videos may get others than "
                 "the rest. Give the options that it was written with. To record them, give them "
                 "once with the whole folder of videos"
             )
-        self._write()
+        differing = {
+            key: value
+            for other in filter(None, others)
+            for key, value in other.values.items()
+            if self.values.get(key, value) != value
+        }
+        if differing:
+            log.warning(
+                f"{self._path} will mix settings: other videos have {describe(differing)}, and "
+                f"these get {describe({key: self.values[key] for key in differing})}. Unless you "
+                "want that, extract the others again too, or these with the others' settings"
+            )
 
     def update(self, store: ImageStore) -> None:
-        self._settings = settings = self._read()  # Another working folder may have written it.
-        self._check_other_videos()
-        settings.by_file[self._name] = self._file_values
-        settings.begin(self.folder.lists, self.values)
-        self._write()
-        outdated = [prefix for prefix in KEYS if settings.outdated(prefix, self.values)]
-        self.folder.update(store, self._videos.is_selection, outdated)
-        settings.by_prefix |= dict.fromkeys(self.folder.lists, self.values)
-        self._write()
+        settings = {
+            prefix: WrittenWith(of_prefixes(self.values, [prefix]), self._origin)
+            for prefix in self.folder.lists
+        }
+        self.folder.update(store, self._videos.is_selection, settings)
 
-    def _check_other_videos(self) -> None:
-        for prefix in KEYS if self._videos.is_selection else ():
-            keys = self._settings.outdated(prefix, self.values)
-            if keys and self.folder.has_other_videos(prefix, self._videos.files):
-                written = self._settings.by_prefix[prefix]
-                raise ConfigError(
-                    f"{self._path} has {prefix}_* of other videos, so expected their settings "
-                    f"({describe(written, keys)}), found {describe(self.values, keys)}. To rewrite "
-                    "them all, extract all its videos in one command; or choose another folder (-o)"
-                )
-
-    def _read(self) -> OutputSettings:
-        if self._record.exists():
-            return read_record(self._record, OutputSettings)
-        if not extracted_from(self._path):
-            return OutputSettings()
-        # Legacy (0.13, 0.14): a folder only names the settings file that last wrote to it.
-        # It gets what 0.14 would have given it, which lacked today's default method.
-        values = dict(self._saved_values)
-        values |= {key: "tvl1" for key in METHOD_KEYS.values() if values[key] == DEFAULT_METHOD}
-        by_prefix = dict.fromkeys(KEYS, values) if self._keeps_record else {}
-        return OutputSettings(values, {self._name: self._saved_values}, by_prefix)
-
-    def _write(self) -> None:
-        if self._keeps_record:
-            write_bytes(self._record, msgspec.json.encode(self._settings))
+    def _inherited_from(self, folder: ImageFolder) -> WrittenWith:
+        """Return the values that all videos share, and that replace those of the command's file."""
+        written = folder.written_with()
+        own = of_prefixes(self._own.values, folder.lists)
+        own = {key: value for key, value in own.items() if key in self._open_keys}
+        if None in written:
+            # Legacy (0.13, 0.14): the settings are unknown, but the default method was tvl1.
+            return WrittenWith({key: "tvl1" for key in METHOD_KEYS.values() if key in own}, "")
+        records = [*filter(None, written)]
+        if not records or any(record.origin == self._own.origin for record in records):
+            return WrittenWith({}, "")
+        values = {}
+        for key, own_value in own.items():
+            found = [record.values[key] for record in records if key in record.values]
+            if found and found[0] != own_value and found.count(found[0]) == len(found):
+                values[key] = found[0]
+        return WrittenWith(values, records[0].origin)
 
 
-def describe(values: Section, keys: Sequence[str] = ()) -> str:
-    return listed([f"{key}: {values[key]}" for key in keys or values])
+def describe(values: Section) -> str:
+    return listed([f"{key}: {value}" for key, value in values.items()])

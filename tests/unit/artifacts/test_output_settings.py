@@ -1,6 +1,5 @@
-"""A folder of images has one set of settings, however its videos are named."""
+"""Videos that are added to a folder of images get its settings, unless others were chosen."""
 
-import shutil
 from pathlib import Path
 from unittest.mock import patch
 
@@ -11,7 +10,6 @@ from pipelines.cli import extract as command
 from pipelines.cli.extract_settings import ExtractFile, saved_value
 from pipelines.cli.main import build_parser, main
 from pipelines.cli.settings_file import LOCK
-from pipelines.io.errors import ConfigError
 from pipelines.io.system import lock
 from pipelines.runner.offline import read_quietly
 from pipelines.settings.config_file import read_config_file
@@ -25,7 +23,7 @@ def motion(tmp_path, monkeypatch, make_video, extract):
     """Function that runs `motion extract` with DIS and no workflow, and returns the size."""
     monkeypatch.chdir(tmp_path)
     for name in ("a", "day/b"):
-        make_video(Path(f"videos/{name}.avi"), num_frames=3, size=(48, 64))
+        make_video(Path(f"videos/{name}.avi"), num_frames=7, size=(48, 64))
     sizes = []
 
     def make(index, settings, videos, args):
@@ -49,85 +47,67 @@ def edit_size(size):
     ExtractFile.read("videos_extract").changed({"presets": {"videos_extract": preset}}).save()
 
 
+def forget_settings(folder):
+    """Make the folder one of release 0.14."""
+    for path in [*Path(folder).rglob("*.settings")]:
+        path.unlink()
+
+
 @pytest.mark.parametrize("first", ["videos", "videos/a.avi videos/day/b.avi"])
 @pytest.mark.parametrize("then", ["videos", "videos/a.avi", "videos/day/b.avi"])
-def test_a_folder_keeps_its_settings(motion, first, then):
+def test_a_folder_keeps_its_settings(motion, caplog, first, then):
     motion(f"flow {first} --size 32 -o out")
-    motion(f"flow {first} --size 40 -o other")
 
-    assert motion(f"flow {then} -o out") == 32
-    assert motion(f"flow {then} -o other") == 40
-    assert Path("out/flow_list.txt").read_text() == "a 2\nday/b 2\n"
+    assert motion(f"flow {then} -o out") == motion(f"flow {then} -o out") == 32
+    assert Path("out/flow_list.txt").read_text() == "a 6\nday/b 6\n"
+    assert "mix" not in caplog.text
+
+
+def test_single_videos_get_the_settings_of_each_folder(motion):
+    motion("flow videos --size 32 --format flo -o out")
+    motion("flow videos --size 40 --format jpg -o other")
+
+    assert motion("flow videos/a.avi -o out") == 32
+    assert motion("flow videos/a.avi -o other") == 40
+    assert not Path("out/flow_list.txt").exists()
+    assert not Path("other/float_flow_list.txt").exists()
 
 
 @pytest.mark.parametrize("options", ["--size 40", "--method tvl1", "--format png"])
-def test_other_options_need_all_videos(motion, options):
+def test_a_loop_with_other_options_is_warned_until_it_has_rewritten_all(motion, caplog, options):
     motion("flow videos --size 32 -o out")
 
-    with pytest.raises(ConfigError, match=options.split()[1]):
-        motion(f"flow videos/a.avi {options} -o out")
+    size = motion(f"flow videos/a.avi {options} -o out")
+    assert "will mix settings" in caplog.text
+    caplog.clear()
 
-    assert not Path("videos_files_extract.yaml").exists()
-    size = motion(f"flow videos/a.avi videos/day/b.avi {options} -o out")
-    assert motion("flow videos/a.avi -o out") == motion("flow videos -o out") == size
-
-
-def test_edits_of_the_file_reach_each_of_its_folders(motion):
-    motion("flow videos --size 32 -o out")
-    motion("frames videos -o frames")
-
-    for size in (40, 32):
-        edit_size(size)
-        assert motion("flow videos/a.avi -o out") != size
-        assert motion("flow videos -o out") == motion("frames videos -o frames") == size
+    assert motion(f"flow videos/day/b.avi {options} -o out") == size
+    assert "mix" not in caplog.text
 
 
-@pytest.mark.parametrize("is_interrupted", [False, True])
-def test_a_half_rewritten_folder_takes_no_single_video(motion, is_interrupted):
-    motion("flow videos --size 32 -o out")
-    if is_interrupted:
-        interruption = patch("pipelines.artifacts.image_folder.rename", side_effect=SystemExit)
-        with interruption, pytest.raises(SystemExit):
-            motion("flow videos --size 40 -o out")
-    else:
-        motion("frames videos --size 40 -o out")
+def test_kinds_of_files_may_differ_in_their_settings(motion, caplog):
+    for video in ("a", "day/b"):
+        assert motion(f"frames videos/{video}.avi --size 32 -o out") == 32
+        assert motion(f"edges videos/{video}.avi --size 40 --method dis -o out") == 40
 
-    for options in ("", "--size 32"):
-        with pytest.raises(ConfigError, match="size"):
-            motion(f"flow videos/a.avi {options} -o out")
-    assert motion("flow videos -o out") == motion("flow videos/a.avi -o out") == 40
+    assert "mix" not in caplog.text
 
 
-def test_single_videos_of_an_earlier_release_take_any_options(motion):
-    motion("flow videos/a.avi --size 32 -o small")
-    motion("flow videos/a.avi --size 40 -o big")
-    (record := Path("small/.motion/images/settings.json")).unlink()
+def test_an_option_reaches_the_next_command(motion):
+    for size in (32, 40):
+        motion(f"frames videos --size {size} -o frames")
 
-    assert motion("flow videos/day/b.avi --size 32 -o small") == 32
-    assert not record.exists()
+        assert motion("flow videos -o flow") == size
 
 
-def test_a_folder_of_an_earlier_release_gets_its_record_from_all_videos(motion, caplog):
-    motion("frames videos --size 40 -o out")
-    Path("out/.motion/images/settings.json").unlink()
+def test_the_whole_folder_does_not_take_the_settings_of_one_video(motion):
+    size = motion("frames videos -o out")
+    motion("frames videos/a.avi --size 32 -o out")
 
-    assert motion("frames videos/a.avi --size 32 -o out") == 32
-    assert "no record" in caplog.text
-    assert motion("frames videos -o out") == motion("frames videos/a.avi -o out") == 40
+    assert motion("frames videos -o out") == size
 
 
-def test_a_newer_file_does_not_replace_the_method_of_an_earlier_release(motion, caplog):
-    motion("flow videos/a.avi --method tvl1 -o out")
-    Path("out/.motion/images/settings.json").unlink()
-    motion("frames videos -o frames")
-
-    motion("flow videos -o out")
-
-    assert "motion.flow.source: tvl1" in caplog.text
-    assert saved_value("videos_extract", "motion.flow.source") == "tvl1-dis"
-
-
-def test_an_edit_counts_although_the_file_has_not_met_the_folder(motion):
+def test_an_edit_counts_although_another_file_wrote_the_folder(motion):
     motion("flow videos/a.avi --size 32 -o out")
     motion("flow videos")
 
@@ -136,12 +116,31 @@ def test_an_edit_counts_although_the_file_has_not_met_the_folder(motion):
     assert motion("flow videos -o out") == 40
 
 
-def test_a_new_file_is_no_edit_of_a_former_one(motion):
-    motion("flow videos --size 32 -o out")
+def test_deleting_the_settings_file_restores_the_defaults(motion):
+    motion("frames videos --size 32 -o out")
     Path("videos_extract.yaml").unlink()
-    shutil.rmtree(".snakemake")
 
-    assert motion("flow videos -o out") == 32
+    assert motion("frames videos -o out") == 256
+
+
+def test_an_earlier_release_gets_no_record_of_other_kinds(motion, caplog):
+    motion("flow videos/a.avi videos/day/b.avi --size 32 -o out")
+    forget_settings("out")
+    motion("frames videos --size 32 -o out")
+
+    assert motion("flow videos/a.avi -o out") == 32
+    assert "no record" in caplog.text
+
+
+def test_a_newer_file_does_not_replace_the_method_of_an_earlier_release(motion, caplog):
+    motion("flow videos/a.avi --method tvl1 -o out")
+    forget_settings("out")
+
+    for _ in range(2):
+        caplog.clear()
+        motion("flow videos -o out")
+        assert "motion.flow.source: tvl1." in caplog.text
+    assert saved_value("videos_extract", "motion.flow.source") == "tvl1-dis"
 
 
 def test_unpacking_lets_other_commands_run(motion):

@@ -1,15 +1,15 @@
 """The folder of clips that the labelling interface shows, and its table."""
 
 import logging
+import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.data.listing import nameable_files
-from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import write_csv_rows
-from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
+from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError, listed
 from pipelines.labs.annotations.annotation_table import COLUMNS, is_generated, read_annotations
 from pipelines.labs.datasets.class_folders import (
     FolderClips,
@@ -26,7 +26,7 @@ from pipelines.labs.labelling.active_learning import Described
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.settings.datasets import CsvOptions
 from pipelines.settings.values import MOTION_HEIGHT
-from pipelines.video.video_files import path_from
+from pipelines.video.video_files import path_cell, path_from
 
 log = logging.getLogger(__name__)
 
@@ -83,43 +83,23 @@ class ClipFolder:
             name = self._root.resolve().name
             update_annotations(name, {"adapter": "csv", **options})
         if not self.table.exists():
-            write_record(self.table, SplitRecord(), COLUMNS)
-            write_csv_rows(self.table, COLUMNS, [])
-        update_file(self.table, lambda: self._add_without_splits(files, has_pool))
+            self._write_without_splits(files, has_pool)
 
-    def _add_without_splits(self, files: Sequence[str], has_pool: bool) -> None:
-        """Add the clips that a table without splits lacks, with the classes of their folders."""
-        table = read_annotations(self._root, self.table)
-        record = read_record(self._root, self.table)
-        if record.splits:
-            return
-        rows = table.by_clip()
-        listed_rows = rows | record.rows
-        folder = clips_in_folders(
-            self._root, files, self._options, record.class_folder, listed_rows
-        )
-        new = {path: row for path, row in folder.rows.items() if path not in listed_rows}
-        if not self._has_classes(folder, has_pool):
-            if ignored := max((row["label"] for row in new.values()), default=""):
-                log.warning(
-                    "Folder %s is not taken for a class. If it is one, give its clips that label",
-                    ignored,
-                )
-            new = {path: {"video": row["video"], "label": ""} for path, row in new.items()}
-        if not new:
-            return
-        classes = {row["label"] for row in (rows | new).values()} - {""}
-        if len(classes) == 1 and any(row["label"] for row in new.values()):
-            log.warning(
-                "Folder %s is taken for a class. If it is none, clear its labels in %s",
-                *classes,
-                self.table,
-            )
-        record.add(new, new)
-        record.class_folder = folder.class_folder
-        check_unedited(self.table, table.form.digest)
-        write_csv_rows(self.table, table.columns, table.changed(rows | new), table.form)
-        write_record(self.table, record, table.columns)
+    def _write_without_splits(self, files: Sequence[str], has_pool: bool) -> None:
+        """Write the table of clips that are too few to train on, with their folders' classes."""
+        folder = clips_in_folders(self._root, files, self._options)
+        rows, record = folder.rows, SplitRecord()
+        names = listed(sorted({row["label"] for row in rows.values()} - {""}))
+        if names and self._has_classes(folder, has_pool):
+            log.warning(f"Taken for classes: {names}. If they are none, clear them in {self.table}")
+            record.class_folder = folder.class_folder
+        else:
+            if names:
+                log.warning(f"Not taken for classes: {names}. If they are, label their clips so")
+            rows = {path: {"video": path_cell(path), "label": ""} for path in sorted(files)}
+        record.add(rows, rows)
+        write_csv_rows(self.table, COLUMNS, rows.values())
+        write_record(self.table, record, COLUMNS)
 
     def _has_classes(self, folder: FolderClips, has_pool: bool) -> bool:
         """Return whether the folders are classes, rather than containers of the clips to label."""
@@ -127,12 +107,11 @@ class ClipFolder:
             check_is_not_above(self._root, folder.rows if folder.class_folder == 1 else [])
         except ConfigError:
             return False
-        labels = {row["label"] for row in folder.rows.values()}
-        classes = labels - {""}
-        if len(classes) != 1:
-            return True
-        # A lone folder is a class only if that leaves clips to label.
-        return (has_pool or "" in labels) and not is_generic_name(*classes)
+        names = {row["label"] for row in folder.rows.values()} - {""}
+        if len(names) == 1:
+            return has_pool and not is_generic_name(*names)
+        are_numbered = len({re.sub(r"\d+", "", name) for name in names}) < len(names)  # trial01
+        return has_pool or not are_numbered
 
     def read_labels(self) -> dict[int, str]:
         rows = read_annotations(self._root, self.table).by_clip()

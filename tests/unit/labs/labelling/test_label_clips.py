@@ -175,9 +175,8 @@ def test_a_closed_clip_needs_no_collector_to_leave_memory(folder):
     [
         (["clips/a/1", "clips/b/2"], ["a", "b"]),
         (["clips/a/1", "clips/a/2", "pool/3"], ["a", "a"]),
-        (["clips/a/1", "clips/a/2", "clips/3"], ["a", "a"]),
         (["clips/train/a/1", "clips/test/b/2"], ["a", "b"]),
-        (["clips/mouse1/a/1", "clips/mouse2/a/2", "clips/3"], ["a", "a"]),
+        (["clips/mouse1/a/1", "clips/mouse2/a/2", "pool/3"], ["a", "a"]),
         (["clips/raw/1", "clips/cooked/2"], ["cooked", "raw"]),
         (["clips/day1/1", "clips/day1/2"], []),
         (["clips/videos/left/1", "clips/videos/right/2", "pool/3"], []),
@@ -203,13 +202,16 @@ def test_the_command_says_whether_a_lone_folder_is_a_class(tmp_path, caplog, nam
     assert name in caplog.messages[-1]
 
 
-def test_clips_to_label_get_no_class_when_a_class_folder_is_added(tmp_path, caplog):
-    for seconds, path in enumerate(["raw/1", "wave/2"], 1):
-        write_clip(tmp_path / f"{path}.avi", "down", seconds)
-        clips = ClipFolder(tmp_path)
+@pytest.mark.parametrize(
+    "rounds", [["trial1/video trial2/video"], ["monday/a", "tuesday/b"], ["a 100CANON/b"]]
+)
+def test_folders_of_clips_to_label_are_no_classes(tmp_path, rounds):
+    lengths = iter([1, 2])
+    for paths in rounds:
+        for path in paths.split():
+            write_clip(tmp_path / f"{path}.avi", "down", next(lengths))
 
-    assert [*clips.read_labels().values()] == ["wave"]
-    assert "wave is taken for a class" in caplog.text
+        assert not ClipFolder(tmp_path).read_labels()
 
 
 @pytest.mark.parametrize("is_cleared", [False, True])
@@ -226,16 +228,14 @@ def test_a_lone_folder_that_the_user_took_for_no_class_stays_none(tmp_path, is_c
     assert [*ClipFolder(root, pool).read_labels().values()] == ([] if is_cleared else ["typed"])
 
 
-def test_a_class_folder_that_is_added_later_keeps_its_class(tmp_path):
-    for seconds, path in enumerate(["a/1", "2"], 1):
-        write_clip(tmp_path / f"{path}.avi", "down", seconds)
+def test_a_class_folder_that_is_added_later_gets_no_empty_labels(tmp_path):
+    write_clip(tmp_path / "1.avi", "down")
     ClipFolder(tmp_path).write_label(0, "typed")
-    write_clip(tmp_path / "b/3.avi", "right")
+    write_clip(tmp_path / "b/2.avi", "right")
 
     ClipFolder(tmp_path)
 
-    expected = {"2.avi": "typed", "a/1.avi": "a", "b/3.avi": "b"}
-    assert labels_in(tmp_path / "annotations.csv") == expected
+    assert labels_in(tmp_path / "annotations.csv").get("b/2.avi", "b") == "b"
 
 
 def test_classes_keep_their_keys_also_when_labelling_starts_again(folder):

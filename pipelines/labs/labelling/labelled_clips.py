@@ -1,7 +1,6 @@
 """The folder of clips that the labelling interface shows, and its table."""
 
 import logging
-import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -108,10 +107,9 @@ class ClipFolder:
         except ConfigError:
             return False
         names = {row["label"] for row in folder.rows.values()} - {""}
-        if len(names) == 1:
-            return has_pool and not is_generic_name(*names)
-        are_numbered = len({re.sub(r"\d+", "", name) for name in names}) < len(names)  # trial01
-        return has_pool or not are_numbered
+        if any(map(str.isdigit, "".join(names))):  # trial01, 2027-01-04 or 100CANON
+            return False
+        return len(names) > 1 or (has_pool and not is_generic_name(*names))
 
     def read_labels(self) -> dict[int, str]:
         rows = read_annotations(self._root, self.table).by_clip()

@@ -179,6 +179,7 @@ def test_a_closed_clip_needs_no_collector_to_leave_memory(folder):
         (["clips/mouse1/a/1", "clips/mouse2/a/2", "pool/3"], ["a", "a"]),
         (["clips/raw/1", "clips/cooked/2"], ["cooked", "raw"]),
         (["clips/day1/1", "clips/day1/2"], []),
+        (["clips/day1/1", "clips/day1/2", "pool/3"], []),
         (["clips/videos/left/1", "clips/videos/right/2", "pool/3"], []),
     ],
 )
@@ -216,12 +217,12 @@ def test_folders_of_clips_to_label_are_no_classes(tmp_path, rounds):
 
 @pytest.mark.parametrize("is_cleared", [False, True])
 def test_a_lone_folder_that_the_user_took_for_no_class_stays_none(tmp_path, is_cleared):
-    for seconds, path in enumerate(["clips/day1/1", "clips/day1/2", "pool/3"], 1):
+    for seconds, path in enumerate(["clips/monday/1", "clips/monday/2", "pool/3"], 1):
         write_clip(tmp_path / f"{path}.avi", "down", seconds)
     root, pool = tmp_path / "clips", tmp_path / "pool"
     if is_cleared:
         table = ClipFolder(root, pool).table
-        table.write_bytes(table.read_bytes().replace(b",day1", b","))
+        table.write_bytes(table.read_bytes().replace(b",monday", b","))
     else:
         ClipFolder(root).write_label(0, "typed")
 

@@ -426,6 +426,7 @@ class VideoContainer:
         is_image = self._container.format.name.endswith("_pipe") and not self._file.frames
         shown = ShownFrames(self.fps, unit, self._has_jumps, self._has_fields)
         self._shown, next_number, num_left = shown, None, self.num_listed
+        has_empty_entries = self.has_empty_entries
         try:
             for packet in self._container.demux(self._stream):
                 if not packet.size:
@@ -433,7 +434,7 @@ class VideoContainer:
                 num_repeats = 0
                 if is_avi and packet.dts is not None:
                     # Capture tools write empty entries for unchanged frames.
-                    number = self._in_frames(packet.dts)
+                    number = self._in_frames(packet.dts) if has_empty_entries else packet.dts
                     if next_number is not None:
                         number = max(number, next_number)
                         num_repeats = max(0, min(number - next_number, num_left))

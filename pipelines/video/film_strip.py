@@ -11,6 +11,7 @@ import numpy as np
 from PIL import Image
 
 from pipelines.io.errors import UnreadableVideoError
+from pipelines.settings.values import MIN_SIDE_PX
 from pipelines.video.container import video_seconds
 from pipelines.video.decoding import FrameArray, TimedFrame, VideoReader, resized
 
@@ -30,13 +31,14 @@ def film_strip(
     """Return a WebP sprite sheet of `NUM_FRAMES` frames, or b"" if none can be decoded.
 
     The frames span the whole video, or the interval from `start` to `end` in seconds. They are
-    letterboxed to `size` (height, width).
+    letterboxed to `size` (height, width). Of a long video that can't be sought, such as raw H.264,
+    they span only the beginning.
     """
     try:
         last = video_seconds(path) if end == math.inf else end
     except UnreadableVideoError:
         return b""
-    if last - start > MAX_DECODED_SECONDS:
+    if last - start > MAX_DECODED_SECONDS and (end < math.inf or _can_seek(path, 0.9 * last)):
         slots = pairwise(np.linspace(start, last, NUM_FRAMES + 1).tolist())
         stills = (still_within(path, min(size), *slot) for slot in slots)
         frames = [frame.pixels for frame in stills if frame]
@@ -45,6 +47,13 @@ def film_strip(
     if not frames:
         return b""
     return encode_strip([frames[index] for index in spread(len(frames))], size)
+
+
+def _can_seek(path: Path, seconds: float) -> bool:
+    """Return whether a seek to this time skips any frames."""
+    with closing(frames_from(path, MIN_SIDE_PX, seconds)) as frames:
+        frame = next(frames, None)
+    return frame is not None and frame.seconds > 0
 
 
 def first_frames(

@@ -177,6 +177,12 @@ def numbers_in_strip(strip):
     return [*map(number_in, frames)]
 
 
+def test_a_preview_does_not_decode_a_long_video_that_has_one_keyframe(tmp_path):
+    path = write_numbered(tmp_path / "a.mp4", "mpeg4", 600, range(23 * FPS))
+
+    assert 19 < max(numbers_in_strip(film_strip(path, SIZE))) / FPS <= 20
+
+
 @pytest.mark.parametrize("seconds", [15, 36])
 def test_a_preview_spans_its_whole_clip(tmp_path, seconds):
     path = write_numbered(tmp_path / "a.mp4", "mpeg4", 50, range(seconds * FPS))

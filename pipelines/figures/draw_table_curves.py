@@ -34,19 +34,22 @@ RESULTS_VERSION = 3
 class DrawTableCurves(plotting.FigureArguments, kw_only=True):
     table: Path
     curves: CurveDefinition
+    is_own: bool = False  # A user's legends stay as they are.
 
 
 def main(args: DrawTableCurves) -> None:
     table = pd.read_csv(args.table, converters={"row": cell_text})
     try:
-        figure = draw_table_curves(table, args.curves, args.title)
+        figure = draw_table_curves(table, args.curves, args.title, args.is_own)
     except ValueError as error:
         raise ContractError(f"{args.table}: {error}") from error
     plotting.write_figure(figure, args)
     log.info("%s: %s", args.png, args.title)
 
 
-def draw_table_curves(table: pd.DataFrame, definition: CurveDefinition, title: str) -> Figure:
+def draw_table_curves(
+    table: pd.DataFrame, definition: CurveDefinition, title: str, is_own: bool = False
+) -> Figure:
     """Plot one panel per metric: our results with error bars, published ones as hollow markers.
 
     Missing values are omitted.
@@ -62,7 +65,7 @@ def draw_table_curves(table: pd.DataFrame, definition: CurveDefinition, title: s
         title = f"{title} (smoke test: the numbers are meaningless)"
     width = plotting.PAGE_INCHES / NUM_COLUMNS if len(points) > 1 else 0.75 * plotting.PAGE_INCHES
     baselines = table[table["method"].isin(RANDOM_ROWS)]
-    backbones = dict(zip(baselines["row"], baselines["backbone"], strict=True))
+    backbones = {} if is_own else dict(zip(baselines["row"], baselines["backbone"], strict=True))
     with plotting.house_style():
         figure, grid = plotting.panels(len(points), NUM_COLUMNS, width, PANEL_HEIGHT_INCHES)
         for axes, (measure, by) in zip(grid, points.items(), strict=True):

@@ -101,7 +101,10 @@ def draw_table_curves(plan: Plan, target: str, table: str) -> Stage:
     if shown.figure is None:
         tables = [name for name in plan.tables if definition(plan, name).figure]
         raise ConfigError(f"{table}: this table defines no figure; choices: {', '.join(tables)}")
-    return Stage({"title": f"{target}: {shown.title}", "curves": msgspec.to_builtins(shown.figure)})
+    settings = {"title": f"{target}: {shown.title}", "curves": msgspec.to_builtins(shown.figure)}
+    if table in plan.own_tables:
+        settings["is_own"] = True
+    return Stage(settings)
 
 
 def draw_claims(plan: Plan, target: str, table: str) -> Stage:

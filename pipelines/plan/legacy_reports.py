@@ -6,6 +6,7 @@ of whole datasets. So the files are edited, and keep their modification times.
 
 import html
 import os
+import stat
 from contextlib import suppress
 from pathlib import Path
 
@@ -38,6 +39,6 @@ def _rename(report: Path, backbone: str) -> None:
     content = stored = report.read_bytes()
     for name in map(method_name, RANDOM_ROWS):
         content = content.replace(name.encode(), as_built(name, backbone).encode())
-    if content != stored:
+    if content != stored and status.st_mode & stat.S_IWUSR:
         write_bytes(report, content)
         os.utime(report, ns=(status.st_atime_ns, status.st_mtime_ns))

@@ -53,7 +53,7 @@ def compare_methods(plan: Plan, target: str) -> Stage:
     settings: Section = {"methods": methods}
     if is_reference(backbone := plan.setting(plan.preset(target), "backbones.appearance")):
         settings["own_backbone"] = backbone
-        if not plan.is_dry:
+        if not (plan.is_dry or plan.stages.is_frozen):
             rename_baselines(target, backbone)
     return Stage(settings, dataset=plan.dataset(target), predictions=runs_needed)
 
@@ -96,7 +96,7 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
         "has_groups_by_class": plan.datasets.adapter(dataset).has_groups_by_class,
     }
     keep_descriptions(plan, result, settings)
-    _name_own_backbones(settings, has_our_notes=table not in plan.own_tables)
+    _name_own_backbones(settings, is_built_in=table not in plan.own_tables)
     is_source_read = uses_source or plan.datasets.in_target(target) == [dataset]
     return Stage(
         settings,
@@ -106,14 +106,15 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
     )
 
 
-def _name_own_backbones(table: Section, has_our_notes: bool) -> None:
-    """Reword the rows without pretraining, and the claims against them."""
+def _name_own_backbones(table: Section, is_built_in: bool) -> None:
+    """Reword the rows without pretraining, and the claims against them, but no user's text."""
     by_name = {row["name"]: row for row in table["rows"]}
     for row in table["rows"]:
         baseline = by_name.get(row["gain_over"], row) if table["layout"] == "claims" else row
         if baseline["method"] in RANDOM_ROWS and is_reference(backbone := baseline["backbone"]):
-            row["title"] = as_built(row["title"], backbone)
-            if has_our_notes:
+            if is_built_in or table["layout"] in BY_METHOD:
+                row["title"] = as_built(row["title"], backbone)
+            if is_built_in:
                 row["note"] = as_built(row["note"], backbone)
             if row["method"] == "random" and row["caption"]:
                 row["caption"] = "the weights that your code sets, and the labelled videos"

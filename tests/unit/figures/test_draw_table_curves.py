@@ -64,3 +64,5 @@ def test_a_legend_does_not_call_an_own_backbone_random(name):
 
     labels = {text.get_text() for text in legend.get_texts()}
     assert labels == {"net.py:build as built", f"{name}, published"}
+    (legend,) = draw_table_curves(own, definition, "demo", is_own=True).legends
+    assert {text.get_text() for text in legend.get_texts()} == {name, f"{name}, published"}

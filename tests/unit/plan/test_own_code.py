@@ -51,7 +51,7 @@ def test_the_pretext_figure_calls_an_own_backbone_as_built(planned, make_plan):
     assert "baseline" not in built_in
 
 
-@pytest.mark.parametrize("case", ["upgraded", "dry run", "other backbone", "outdated"])
+@pytest.mark.parametrize("case", ["upgraded", "dry run", "other backbone", "outdated", "read-only"])
 def test_finished_reports_get_the_name_of_an_own_backbone_and_keep_their_time(planned, case):
     plan = planned()
     stored = compare_methods(plan, "smoke")
@@ -65,6 +65,8 @@ def test_finished_reports_get_the_name_of_an_own_backbone_and_keep_their_time(pl
     for report in reports:
         write(report, "Trained from scratch,70")
         os.utime(report, (0, 2000))
+        if case == "read-only":
+            report.chmod(0o444)
 
     plan.datasets.is_dry = case == "dry run"
     compare_methods(plan, "smoke")

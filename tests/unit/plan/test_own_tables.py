@@ -39,6 +39,15 @@ def test_a_table_combines_own_and_built_in_parts(plan_with, encoding):
     assert [row["num_frames"] for row in rows(plan, "mine")] == [2] * 4
 
 
+def test_a_claim_keeps_its_words_with_an_own_backbone(make_plan, plan_with):
+    text = "beats the same network trained from scratch"
+    plan_with({"mine": CLAIM.replace("wins", text)})
+    Path("net.py").write_text("def build(): ...")
+    plan = make_plan(presets={"smoke": {"backbones": {"appearance": "net.py:build"}}})
+
+    assert rows(plan, "mine")[1]["title"] == text
+
+
 def test_a_claim_may_name_any_recipe_as_a_row_of_table_5(plan_with):
     plan = plan_with({"mine": CLAIM})
 

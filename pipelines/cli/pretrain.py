@@ -133,7 +133,7 @@ def _fit_to_folder(
         log.warning(f"{len(clips)} clips are few, so this lowers {lowered}")
     for training in trainings:
         log.info("  %s", training.describe(num_frames))
-    notices.check_lengths(file, method, trainings, clips)
+    notices.check_lengths(file, trainings, clips)
     notices.name_rewritten(file, method)
     file.save()
     return file

@@ -8,7 +8,6 @@ from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.pretrain_schedules import Training
 from pipelines.cli.pretrain_settings import SEGMENT_SECONDS, WHOLE_FOLDER, SettingsFile
 from pipelines.data.manifest import ProbedVideo
-from pipelines.io.errors import ConfigError
 from pipelines.settings.sections import as_yaml, leaves
 from pipelines.video.probed_files import read_problems
 from pipelines.video.segments import recording_id
@@ -20,8 +19,6 @@ NOTHING_LEFT_OUT = (
     "copies and other footage of a test recording can't always be recognised, and would inflate "
     "the score: name them like their group, or remove them"
 )
-# A schedule with less than this share of its least steps learns nothing.
-USELESS_SHARE = 0.1
 # A video that is longer than this many segments is a recording, and no clip.
 MAX_SEGMENTS_OF_CLIP = 6
 
@@ -53,15 +50,15 @@ def name_rewritten(file: SettingsFile, method: str) -> None:
         follows_edit = f"{schedule}.length" in written
         if values.get(key) != saved and usage.reads(key) and not follows_edit:
             log.warning(
-                f"{key} is no longer {as_yaml(saved)}: each run fits it to the folder. To choose "
-                f"it yourself, set it in presets.{file.name}"
+                f"{key} is no longer {as_yaml(saved)}: each run rewrites it. If you had "
+                f"edited it there, set it in presets.{file.name} instead"
             )
 
 
 def check_lengths(
-    file: SettingsFile, method: str, trainings: Sequence[Training], clips: Sequence[ProbedVideo]
+    file: SettingsFile, trainings: Sequence[Training], clips: Sequence[ProbedVideo]
 ) -> None:
-    """Warn of short schedules, and refuse a useless one that the user has not asked for."""
+    """Warn of short schedules."""
     short = [training for training in trainings if training.is_short]
     for training in short:
         if training.has_edited_length:
@@ -76,15 +73,6 @@ def check_lengths(
                 log.warning(f"{key} don't follow your length; in proportion, they would be {drops}")
     inherited = [training for training in short if not training.has_edited_length]
     remedy = f"For today's defaults, delete {file.path} and repeat the command with your options"
-    for training in inherited:
-        is_useless = training.num_steps < USELESS_SHARE * training.min_steps
-        if is_useless and not _has_begun(file, method):
-            values = (f"{key} to {as_yaml(value)}" for key, value in training.lengthened().items())
-            raise ConfigError(
-                f"{training.key}: expected at least {training.min_steps} steps, found "
-                f"{training.num_steps}. {remedy}. Or, in presets.{file.name}, set "
-                + ", ".join(values)
-            )
     faults = ["its schedule is too short for this folder"] if inherited else []
     longest_seconds = max(clip.duration_seconds for clip in clips)
     is_divided = "segment_seconds" in file.values["datasets"][file.name]
@@ -92,9 +80,3 @@ def check_lengths(
         faults.append("it counts a long recording as one clip")
     if faults:
         log.warning(f"{file.path}: {', and '.join(faults)}. {remedy}, which trains again")
-
-
-def _has_begun(file: SettingsFile, method: str) -> bool:
-    """Return whether the method has finished, or any training of this file has begun."""
-    is_finished = Path("results", f"{file.pool}_{method}", "model.pt").exists()
-    return is_finished or any(Path("results").glob(f"*training/*/*/{file.name}*"))

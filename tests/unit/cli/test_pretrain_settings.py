@@ -92,7 +92,7 @@ def test_a_lengthened_schedule_keeps_its_shape_and_an_edited_one_its_length(capl
 
     file = after_a_run("video_la_idt", 200)
     edited = trainings(file, "video_la_idt", 200)[1]
-    pretrain_notices.check_lengths(file, "video_la_idt", [edited], [CLIP])
+    pretrain_notices.check_lengths(file, [edited], [CLIP])
 
     schedule = lengthened.recipe.schedule
     assert (lengthened.num_steps, schedule.length, schedule.drops) == (3000, 3840, (3072, 3648))
@@ -118,7 +118,7 @@ def test_a_released_file_learns_that_its_drops_stay(caplog):
     file = after_a_run("video_la_idt", 240_000)
 
     stages = trainings(file, "video_la_idt", 240_000)
-    pretrain_notices.check_lengths(file, "video_la_idt", stages, [CLIP])
+    pretrain_notices.check_lengths(file, stages, [CLIP])
 
     assert stages[1].recipe.schedule.drops == (160, 190)
     assert "[320, 380]" in caplog.text
@@ -149,30 +149,19 @@ def test_an_edit_of_a_generated_value_is_named(caplog):
 def test_a_released_file_keeps_its_schedule_and_learns_of_the_new_one(base, caplog):
     write_released_file(base)
     before = trainings(SettingsFile.read(NAME), "mosi", 3)
-    Path("results/videos_mosi").mkdir(parents=True)
-    Path("results/videos_mosi/model.pt").touch()
 
     file = after_a_run("mosi", 3, base)
-    pretrain_notices.check_lengths(file, "mosi", trainings(file, "mosi", 3), [RECORDING])
+    pretrain_notices.check_lengths(file, trainings(file, "mosi", 3), [RECORDING])
 
     assert trainings(file, "mosi", 3)[0].recipe == before[0].recipe
     assert [record.levelno for record in caplog.records] == [logging.WARNING]
 
 
-def test_a_released_file_starts_no_training_of_two_steps():
-    write_released_file("paper")
-    file = after_a_run("mosi", 3)
+def test_a_released_file_may_start_its_schedule_on_a_large_folder(caplog):
+    write_released_file("laptop_pretraining")
+    file = after_a_run("mosi", 20_000)
 
-    with pytest.raises(ConfigError, match=r"pretraining\.mosi\.schedule\.length"):
-        pretrain_notices.check_lengths(file, "mosi", trainings(file, "mosi", 3), [RECORDING])
-
-
-def test_a_released_file_resumes_a_short_training(caplog):
-    write_released_file("paper")
-    Path(f"results/pretraining/0123456789ab/mosi/{NAME}.all/seed0").mkdir(parents=True)
-    file = after_a_run("mosi", 3)
-
-    pretrain_notices.check_lengths(file, "mosi", trainings(file, "mosi", 3), [RECORDING])
+    pretrain_notices.check_lengths(file, trainings(file, "mosi", 20_000), [CLIP])
 
     assert "too short" in caplog.text
 

@@ -158,7 +158,7 @@ def _describe(file: "SettingsFile", method: str, are_photos: bool) -> Iterator[s
     formats = ", ".join([*libraries_with(backbone), "pt2"])
     yield f"Settings: {file.path}"
     yield f"Backbone: {backbone}, for load_backbone and the export formats {formats}"
-    if file.row(method).variant.preset.built_in == "gpu_pretraining":
+    if file.is_for_gpu:
         yield "The schedules and learning rates of this preset are untuned"
     if not are_photos:
         part = f"first {frames['max_frames']} frames" if frames["max_frames"] else "whole length"

@@ -65,6 +65,10 @@ class SettingsFile(settings_file.SettingsFile):
         """Whether runs fit the schedules to the folder. Legacy (0.14): its files keep theirs."""
         return f"{self.name}_fitted" in self.row("random").variant.preset.chain
 
+    @property
+    def is_for_gpu(self) -> bool:
+        return self.row("random").variant.preset.built_in == "gpu_pretraining"
+
     @cached_property
     def settings(self) -> Settings:
         """The whole configuration; raises a ConfigError."""
@@ -125,7 +129,7 @@ def read_file(
     if not file.values:
         file = _with_preset(_new_file(name, videos.root), preset or DEFAULT_PRESET)
     elif preset:
-        file = _with_preset(file, preset)
+        file = _with_lengths_in_steps(_with_preset(file, preset), file)
     if are_photos is not None:
         file = file.changed({"datasets": {name: {"photos": are_photos}}})
     if videos.is_listed:
@@ -155,6 +159,20 @@ def _with_preset(file: SettingsFile, preset: str) -> SettingsFile:
     base = PRETRAINING_PRESETS.get(preset, preset)
     presets = {name: {"base": base}, fitted_name: {"base": name}}
     return file.changed({"presets": presets, "targets": {name: {"preset": fitted_name}}})
+
+
+def _with_lengths_in_steps(file: SettingsFile, former: SettingsFile) -> SettingsFile:
+    """Keep the schedules whose length the user has given in steps, since `gpu` counts epochs."""
+    if former.is_for_gpu or not file.is_for_gpu:
+        return file
+    kept = {}
+    for method in PAPER_METHODS:
+        for training in trainings_of(former.row(method), 1, 1):
+            schedule, key = training.recipe.schedule, f"{training.key}.schedule"
+            if training.has_edited_length and schedule.unit == "steps":
+                names = "unit", "length", "warmup", "validate_every"
+                kept |= {f"{key}.{name}": getattr(schedule, name) for name in names}
+    return file.changed({"presets": {file.name: nested(kept)}})
 
 
 def _with_leaderboard(file: SettingsFile, method: str) -> SettingsFile:

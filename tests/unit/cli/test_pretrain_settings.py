@@ -124,6 +124,16 @@ def test_a_released_file_learns_that_its_drops_stay(caplog):
     assert "[320, 380]" in caplog.text
 
 
+def test_a_length_in_steps_stays_in_steps_with_the_preset_gpu():
+    write_released_file("laptop_pretraining")
+    edit({"pretraining.mosi.schedule.length": 20_000})
+
+    file = after_a_run("mosi", 5000, "gpu")
+
+    assert trainings(file, "mosi", 5000)[0].num_steps == 20_000
+    assert trainings(file, "modist", 5000)[0].recipe.schedule.unit == "epochs"
+
+
 def test_edited_drops_stay_where_they_are():
     key = "pretraining.video_la_idt_fixed.schedule"
     after_a_run("video_la_idt", 200, "paper")

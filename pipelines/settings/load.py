@@ -16,7 +16,13 @@ from pipelines.settings.checks import as_plain, converted
 from pipelines.settings.config_file import ConfigFile, check_config_file
 from pipelines.settings.datasets import kinetics_validation_folder, parse_entry
 from pipelines.settings.layers import Change
-from pipelines.settings.methods import LOOKS_ROWS, METHODS, REFERENCE_ROWS, ROWS_WITHOUT_NETWORK
+from pipelines.settings.methods import (
+    LOOKS_ROWS,
+    METHODS,
+    PRETRAIN_SUFFIX,
+    REFERENCE_ROWS,
+    ROWS_WITHOUT_NETWORK,
+)
 from pipelines.settings.overrides import combined
 from pipelines.settings.preset import Preset
 from pipelines.settings.presets import (
@@ -32,6 +38,8 @@ from pipelines.settings.sections import (
     KnownNames,
     Section,
     is_known,
+    is_within,
+    leaves,
     merged,
     nested,
     present_path,
@@ -123,7 +131,7 @@ def read_settings(config: Section, folder: Path) -> Settings:
             name: [*files[name], Change("", raw, LEGACY_FILE, "preset")]
             for name, raw in legacy["presets"].items()
         }
-    for name, raw in file["presets"].items():
+    for name, raw in _without_outdated_fits(file["presets"]).items():
         files.setdefault(name, []).append(Change("", raw, f"presets.{name}", "preset", True))
     presets = Presets(raw_settings["protocols"])
     settings = Settings(
@@ -163,6 +171,19 @@ def without_warnings() -> Iterator[None]:
         yield
     finally:
         logging.disable(logging.NOTSET)
+
+
+def _without_outdated_fits(presets: Section) -> Section:
+    """Let a user's edit win over the values that `motion pretrain` has fitted before it."""
+    presets = dict(presets)
+    for name, edited in [*presets.items()]:
+        if name.endswith(PRETRAIN_SUFFIX) and (fitted := presets.get(f"{name}_fitted")):
+            keys = {key for key, _ in leaves(fitted) if key != "base" and is_known(edited, key)}
+            # A fitted length brings its own warm-up and drops.
+            outdated = {key.removesuffix(".length") for key in keys}
+            kept = {key: value for key, value in leaves(fitted) if not is_within(key, outdated)}
+            presets[f"{name}_fitted"] = nested(kept)
+    return presets
 
 
 def _resolve_presets(

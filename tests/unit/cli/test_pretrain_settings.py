@@ -134,6 +134,16 @@ def test_a_length_in_steps_stays_in_steps_with_the_preset_gpu():
     assert trainings(file, "modist", 5000)[0].recipe.schedule.unit == "epochs"
 
 
+def test_an_edited_length_reaches_the_workflow_before_the_next_run():
+    after_a_run("mosi", 5000)
+    edit({"pretraining.mosi.schedule.length": 20_000})
+
+    (before,) = trainings(SettingsFile.read(NAME), "mosi", 5000)
+
+    assert before.num_steps == 20_000
+    assert before.recipe == trainings(after_a_run("mosi", 5000), "mosi", 5000)[0].recipe
+
+
 def test_edited_drops_stay_where_they_are():
     key = "pretraining.video_la_idt_fixed.schedule"
     after_a_run("video_la_idt", 200, "paper")

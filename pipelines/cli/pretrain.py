@@ -166,6 +166,11 @@ def _describe(file: "SettingsFile", method: str, are_photos: bool) -> Iterator[s
         if frames["target_fps"]:
             rate = f"about {frames['target_fps']:g} frames per second"
         yield f"Clips are drawn from the {part} of each video, at {rate}"
+        if frames["max_frames"] and file.settings.datasets[file.name].get("segment_seconds"):
+            yield (
+                "Each segment of a long recording counts as a video. For only the recording's "
+                f"start, set datasets.{file.name}.segment_seconds to null"
+            )
     if file.is_scored:
         root = file.values["datasets"][target["dataset"]]["root"]
         yield f"The score on {root} repeats the training with {len(target['seeds'])} seeds"

@@ -165,7 +165,7 @@ def _with_lengths_in_steps(file: SettingsFile, former: SettingsFile) -> Settings
     """Keep the schedules whose length the user has given in steps, since `gpu` counts epochs."""
     if former.is_for_gpu or not file.is_for_gpu:
         return file
-    kept = {}
+    kept: Section = {}
     for method in PAPER_METHODS:
         for training in trainings_of(former.row(method), 1, 1):
             schedule, key = training.recipe.schedule, f"{training.key}.schedule"

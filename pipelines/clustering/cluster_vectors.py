@@ -6,6 +6,7 @@ from typing import Annotated, NamedTuple
 
 import numpy as np
 import pandas as pd
+from msgspec.structs import replace
 from numpy.typing import NDArray
 
 from pipelines.clustering.fit_clusters import sample_units
@@ -20,6 +21,7 @@ from pipelines.io.progress import counted
 from pipelines.settings.clustering import VectorsConfig
 from pipelines.trajectories.encode_fisher import stream_vectors
 from pipelines.video.probed_files import check_skipped_share, read_problems
+from pipelines.video.segments import possible_clusters
 
 ARTIFACT = "vector clusters"
 VERSION = 1
@@ -135,6 +137,8 @@ def main(args: ClusterVectors) -> None:
     skipped = read_problems("encode_fisher", *args.skipped_tables)
     check_skipped_share((row for row in skipped if row.video_id in labels), num_videos)
     log.info("%d of %d listed videos have vectors", num_videos, len(labels))
+    num_clusters = possible_clusters(config.num_clusters, len(vectors), labels)
+    config = replace(config, num_clusters=num_clusters)
     runs = _fit(vectors, config)
     video_ids, clusters, distances = _assign(_source_vectors(args, labels), runs)
     classes = [labels[video_id] for video_id in video_ids]

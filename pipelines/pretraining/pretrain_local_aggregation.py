@@ -42,6 +42,7 @@ from pipelines.training.distributed import num_processes, rank, summed
 from pipelines.training.tasks import Batch
 from pipelines.training.trainer import Training
 from pipelines.trajectories.encode_fisher import read_all_vectors
+from pipelines.video.segments import possible_clusters
 
 # The loss follows Video LA (section 3.2, Equation 3) and Zhuang et al., "Local Aggregation for
 # Unsupervised Learning of Visual Embeddings", ICCV 2019. Unspecified details follow the authors'
@@ -200,7 +201,12 @@ def build(context: method.Context, recipe: LocalAggregationRecipe) -> Training:
     num_neighbours = method.at_most("num_neighbours", options.num_neighbours, len(videos))
     options = replace(options, num_neighbours=num_neighbours)
     if cluster is not None:
-        method.check_at_most("kmeans.num_clusters", options.kmeans.num_clusters, len(videos))
+        wanted = options.kmeans.num_clusters
+        num_clusters = possible_clusters(wanted, len(videos), memory_bank.all_videos(context))
+        method.check_at_most("kmeans.num_clusters", num_clusters, len(videos))
+        if num_clusters < wanted:
+            options = replace(options, kmeans=replace(options.kmeans, num_clusters=num_clusters))
+            _, _, cluster = _clusters(context, options)
     steps_per_epoch = math.ceil(len(videos) / recipe.videos_per_step)
     parts = memory_bank.bank_parts(context, options, videos)
     task = LocalAggregation(options, clusters, cluster, steps_per_epoch, *parts)

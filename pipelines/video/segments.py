@@ -4,7 +4,11 @@ No file is cut. A segment has its recording's path, and an id that names its fra
 `day3%frames=0000250-0000500`. In any other id, % starts the code of a character.
 """
 
+import logging
+from collections.abc import Iterable
 from itertools import pairwise
+
+log = logging.getLogger(__name__)
 
 MARKER = "%frames="
 # The last segment ends here, beyond any video's length, since a header may count too few frames.
@@ -37,3 +41,16 @@ def frames_of(video_id: str, num_frames: int = END) -> range:
         return range(num_frames)
     start, stop = map(int, video_id.partition(MARKER)[2].split("-"))
     return range(start, min(stop, num_frames))
+
+
+def possible_clusters(num_clusters: int, num_usable: int, video_ids: Iterable[str]) -> int:
+    """Lower a K that exceeds the usable segments, since only tracking shows how many are still.
+
+    >>> [possible_clusters(12, 8, [video_id]) for video_id in ("a%frames=0-100", "a")]
+    [4, 12]
+    """
+    if num_clusters <= num_usable or not any(MARKER in video_id for video_id in video_ids):
+        return num_clusters
+    lowered = max(2, num_usable // 2)
+    log.warning(f"Only {num_usable} clips are usable, so K is {lowered} instead of {num_clusters}")
+    return lowered

@@ -113,9 +113,9 @@ class ImageFolder:
                 else:
                     self._remove_video(path, record)
         for video, video_id in counted(video_ids.items(), len(video_ids), "unpack images"):
+            self._write_settings(video, settings or {})  # first: a record alone is one of 0.14
             for prefix in self._prefixes:
                 counts[prefix][video] = self._write_series(store, video_id, video, prefix)
-            self._write_settings(video, settings or {})
         write_files({path: _format_list(counts[prefix]) for prefix, path in self.lists.items()})
         for path in sorted({self._path / name for name in LISTS.values()} - {*self.lists.values()}):
             if self._has_removed_images and path.exists():

@@ -1,12 +1,13 @@
 """The folder of images that `motion extract` writes, whose videos should have equal settings.
 
-A folder of videos and a list of its files have separate settings files. So a value that the
-command's file leaves open is taken from the images that another file has written. Any other value
+A folder of videos and a list of its files have separate settings files. So single videos take the
+values that their file leaves open from the images that another file has written. Any other value
 counts, with a warning if it differs from that of the remaining videos.
 """
 
 import logging
 import os
+from collections.abc import Iterable
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 
@@ -21,6 +22,8 @@ from pipelines.io.system import locked_folder
 from pipelines.settings.sections import Section
 
 log = logging.getLogger(__name__)
+
+RELEASED = "0.14"  # The origin of the method that a folder without records has kept.
 
 
 class Output:
@@ -54,8 +57,18 @@ class Output:
     def claim(self) -> None:
         """Raise a PipelineError if the images would replace others' files; warn of a mixture."""
         self.folder.claim(self._videos.files)
-        if not self._videos.is_selection:
-            return  # The command rewrites all videos.
+        if self._videos.is_selection:
+            self._warn_of_mixture()
+            return
+        records = filter(None, self.folder.written_with())
+        of_other_files = (record for record in records if record.origin != self._origin)
+        if replaced := self._differing(of_other_files):
+            log.warning(
+                f"{self._path} has videos with {describe(replaced)}, which are now rewritten. To "
+                "keep these settings, stop the command and give them as options"
+            )
+
+    def _warn_of_mixture(self) -> None:
         others = self.folder.written_with(except_for=self._videos.files)
         if None in others:
             log.warning(
@@ -63,18 +76,20 @@ class Output:
                 "the rest. Give the options that it was written with. To record them, give them "
                 "once with the whole folder of videos"
             )
-        differing = {
-            key: value
-            for other in filter(None, others)
-            for key, value in other.values.items()
-            if self.values.get(key, value) != value
-        }
-        if differing:
+        if differing := self._differing(filter(None, others)):
             log.warning(
                 f"{self._path} will mix settings: other videos have {describe(differing)}, and "
                 f"these get {describe({key: self.values[key] for key in differing})}. Unless you "
                 "want that, extract the others again too, or these with the others' settings"
             )
+
+    def _differing(self, records: Iterable[WrittenWith]) -> Section:
+        return {
+            key: value
+            for record in records
+            for key, value in record.values.items()
+            if self.values.get(key, value) != value
+        }
 
     def update(self, store: ImageStore) -> None:
         settings = {
@@ -90,10 +105,13 @@ class Output:
         own = {key: value for key, value in own.items() if key in self._open_keys}
         if None in written:
             # Legacy (0.13, 0.14): the settings are unknown, but the default method was tvl1.
-            return WrittenWith({key: "tvl1" for key in METHOD_KEYS.values() if key in own}, "")
-        records = [*filter(None, written)]
+            methods = {key: "tvl1" for key in METHOD_KEYS.values() if key in own}
+            return WrittenWith(methods, RELEASED)
+        records, nothing = [*filter(None, written)], WrittenWith({}, self._own.origin)
         if not records or any(record.origin == self._own.origin for record in records):
-            return WrittenWith({}, "")
+            return nothing
+        if not self._videos.is_selection and records[0].origin != RELEASED:
+            return nothing  # A try on a few videos must not decide a whole folder.
         values = {}
         for key, own_value in own.items():
             found = [record.values[key] for record in records if key in record.values]

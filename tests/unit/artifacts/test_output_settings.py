@@ -7,13 +7,12 @@ import pytest
 
 from pipelines.artifacts import index_artifact
 from pipelines.cli import extract as command
-from pipelines.cli.extract_settings import ExtractFile, saved_value
+from pipelines.cli.extract_settings import saved_value
 from pipelines.cli.main import build_parser, main
 from pipelines.cli.settings_file import LOCK
 from pipelines.io.system import lock
 from pipelines.runner.offline import read_quietly
 from pipelines.settings.config_file import read_config_file
-from pipelines.settings.sections import nested
 
 pytestmark = pytest.mark.slow
 
@@ -42,11 +41,6 @@ def motion(tmp_path, monkeypatch, make_video, extract):
     return run
 
 
-def edit_size(size):
-    preset = nested({"motion.images.size": size})
-    ExtractFile.read("videos_extract").changed({"presets": {"videos_extract": preset}}).save()
-
-
 def forget_settings(folder):
     """Make the folder one of release 0.14."""
     for path in [*Path(folder).rglob("*.settings")]:
@@ -54,7 +48,7 @@ def forget_settings(folder):
 
 
 @pytest.mark.parametrize("first", ["videos", "videos/a.avi videos/day/b.avi"])
-@pytest.mark.parametrize("then", ["videos", "videos/a.avi", "videos/day/b.avi"])
+@pytest.mark.parametrize("then", ["videos/a.avi", "videos/day/b.avi"])
 def test_a_folder_keeps_its_settings(motion, caplog, first, then):
     motion(f"flow {first} --size 32 -o out")
 
@@ -107,13 +101,29 @@ def test_the_whole_folder_does_not_take_the_settings_of_one_video(motion):
     assert motion("frames videos -o out") == size
 
 
-def test_an_edit_counts_although_another_file_wrote_the_folder(motion):
-    motion("flow videos/a.avi --size 32 -o out")
-    motion("flow videos")
+def test_a_try_on_one_video_does_not_decide_the_whole_folder(motion, caplog):
+    motion("flow videos/a.avi --size 32 --format flo -o out")
 
-    edit_size(40)
+    assert motion("flow videos -o out") == 256
+    assert Path("out/flow_list.txt").exists()
+    assert "motion.images.size: 32, which are now rewritten" in caplog.text
 
-    assert motion("flow videos -o out") == 40
+
+def test_an_earlier_option_counts_although_it_is_the_default(motion):
+    motion("frames videos --size 32 -o out")
+    motion("frames videos/a.avi videos/day/b.avi --size 256")
+
+    assert motion("frames videos/a.avi -o out") == 256
+
+
+def test_an_interrupted_unpacking_keeps_its_method(motion, caplog):
+    interruption = patch("pipelines.artifacts.image_folder.rename", side_effect=SystemExit)
+    with interruption, pytest.raises(SystemExit):
+        motion("flow videos -o out")
+
+    motion("flow videos -o out")
+
+    assert "tvl1" not in caplog.text
 
 
 def test_deleting_the_settings_file_restores_the_defaults(motion):

@@ -106,10 +106,13 @@ class ClipFolder:
             check_is_not_above(self._root, folder.rows if folder.class_folder == 1 else [])
         except ConfigError:
             return False
-        names = {row["label"] for row in folder.rows.values()} - {""}
+        labels = {row["label"] for row in folder.rows.values()}
+        names = labels - {""}
         if any(map(str.isdigit, "".join(names))):  # trial01, 2027-01-04 or 100CANON
             return False
-        return len(names) > 1 or (has_pool and not is_generic_name(*names))
+        if len(names) == 1:
+            return has_pool and not is_generic_name(*names)
+        return has_pool or "" in labels  # Otherwise no clip would be left to label.
 
     def read_labels(self) -> dict[int, str]:
         rows = read_annotations(self._root, self.table).by_clip()

@@ -173,11 +173,12 @@ def test_a_closed_clip_needs_no_collector_to_leave_memory(folder):
 @pytest.mark.parametrize(
     ("paths", "labels"),
     [
-        (["clips/a/1", "clips/b/2"], ["a", "b"]),
+        (["clips/a/1", "clips/b/2", "clips/3"], ["a", "b"]),
+        (["clips/anna/1", "clips/ben/2"], []),
         (["clips/a/1", "clips/a/2", "pool/3"], ["a", "a"]),
-        (["clips/train/a/1", "clips/test/b/2"], ["a", "b"]),
+        (["clips/train/a/1", "clips/test/b/2", "pool/3"], ["a", "b"]),
         (["clips/mouse1/a/1", "clips/mouse2/a/2", "pool/3"], ["a", "a"]),
-        (["clips/raw/1", "clips/cooked/2"], ["cooked", "raw"]),
+        (["clips/raw/1", "clips/cooked/2", "pool/3"], ["cooked", "raw"]),
         (["clips/day1/1", "clips/day1/2"], []),
         (["clips/day1/1", "clips/day1/2", "pool/3"], []),
         (["clips/videos/left/1", "clips/videos/right/2", "pool/3"], []),

@@ -137,7 +137,7 @@ def main(args: ClusterVectors) -> None:
     skipped = read_problems("encode_fisher", *args.skipped_tables)
     check_skipped_share((row for row in skipped if row.video_id in labels), num_videos)
     log.info("%d of %d listed videos have vectors", num_videos, len(labels))
-    num_clusters = possible_clusters(config.num_clusters, len(vectors), labels)
+    num_clusters = possible_clusters(config.num_clusters, num_videos, labels)
     config = replace(config, num_clusters=num_clusters)
     runs = _fit(vectors, config)
     video_ids, clusters, distances = _assign(_source_vectors(args, labels), runs)

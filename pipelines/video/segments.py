@@ -44,13 +44,13 @@ def frames_of(video_id: str, num_frames: int = END) -> range:
 
 
 def possible_clusters(num_clusters: int, num_usable: int, video_ids: Iterable[str]) -> int:
-    """Lower a K that exceeds the usable segments, since only tracking shows how many are still.
+    """Lower K to half of the usable segments, since only tracking shows how many are still.
 
-    >>> [possible_clusters(12, 8, [video_id]) for video_id in ("a%frames=0-100", "a")]
-    [4, 12]
+    >>> [possible_clusters(8, 8, [video_id]) for video_id in ("a%frames=0-100", "a")]
+    [4, 8]
     """
-    if num_clusters <= num_usable or not any(MARKER in video_id for video_id in video_ids):
-        return num_clusters
     lowered = max(2, num_usable // 2)
+    if num_clusters <= lowered or not any(MARKER in video_id for video_id in video_ids):
+        return num_clusters
     log.warning(f"Only {num_usable} clips are usable, so K is {lowered} instead of {num_clusters}")
     return lowered

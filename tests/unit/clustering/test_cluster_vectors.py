@@ -149,4 +149,4 @@ def test_assignments_that_are_incomplete_are_refused(tmp_path, rows):
 def test_still_segments_of_recordings_lower_the_number_of_clusters(workspace):
     workspace.write_source(workspace.listed | {"set/day1%frames=0000000-0000250": None})
 
-    assert workspace.run(num_clusters=25)["centres"].shape[1] == 12
+    assert workspace.run(num_clusters=24)["centres"].shape[1] == 12

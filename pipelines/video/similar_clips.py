@@ -1,4 +1,4 @@
-"""Find re-encoded copies of clips, which may be resized or cropped to the central square.
+"""Find re-encoded copies of clips, which may be resized, padded or cropped to the central square.
 
 Thumbnails of the first frames are correlated. The backgrounds must match, and so must the changes
 over time, in which other footage of the same camera differs.
@@ -15,7 +15,8 @@ import numpy as np
 from pipelines.io.arrays import FloatArray
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.threads import in_order, num_processors
-from pipelines.video.decoding import VideoReader, grey
+from pipelines.video.decoding import FrameArray, VideoReader, grey
+from pipelines.video.scenes import without_bars
 
 NUM_FRAMES, READ_PX, SIDE_PX = 48, 64, 8
 # If nothing moves, this share of the background outweighs the noise of compression in the changes.
@@ -46,21 +47,24 @@ def _are_alike(first: _View, second: _View) -> bool:
 
 
 def _views(path: Path) -> list[_View]:
-    """Describe the whole frames, and their central squares."""
+    """Describe the whole frames, their central squares, and the frames without bars."""
     try:
         with VideoReader(path, READ_PX) as reader:
-            frames = np.array([grey(frame) for frame in islice(reader, NUM_FRAMES)], np.float32)
+            frames = [*islice(reader, NUM_FRAMES)]
     except UnreadableVideoError:
         return []  # The probe reports it.
-    frames = np.resize(frames, (NUM_FRAMES, *frames.shape[1:]))  # repeats a short clip
-    side = min(frames.shape[1:])
-    top, left = ((length - side) // 2 for length in frames.shape[1:])
-    return [_view(frames), _view(frames[:, top : top + side, left : left + side])]
+    height, width = frames[0].shape[:2]
+    side = min(height, width)
+    top, left = (height - side) // 2, (width - side) // 2
+    centres = [frame[top : top + side, left : left + side] for frame in frames]
+    return [_view(frames), _view(centres), _view(without_bars(frames))]
 
 
-def _view(frames: FloatArray) -> _View:
+def _view(frames: Sequence[FrameArray]) -> _View:
     size = SIDE_PX, SIDE_PX
-    small = np.array([cv2.resize(frame, size, interpolation=cv2.INTER_AREA) for frame in frames])
+    greys = (grey(np.ascontiguousarray(frame)).astype(np.float32) for frame in frames)
+    small = np.array([cv2.resize(frame, size, interpolation=cv2.INTER_AREA) for frame in greys])
+    small = np.resize(small, (NUM_FRAMES, *size))  # repeats a short clip
     background = np.median(small, axis=0)
     background -= background.mean()
     changes = small - small.mean(axis=0) + BACKGROUND_WEIGHT * background

@@ -81,13 +81,16 @@ def test_a_common_name_identifies_a_copy_that_looks_alike(tmp_path, speed):
     film(tmp_path / "clips/wave/17.mp4", 1, speed)
     film(tmp_path / "pool/17.avi", 1, speed, lambda frame: cv2.resize(frame, (48, 48)))
     film(tmp_path / "pool/square/17.mp4", 1, speed, lambda frame: frame[:, 16:112].copy())
+    bars = (16, 16), (0, 0), (0, 0)
+    film(tmp_path / "pool/padded/17.mp4", 1, speed, lambda frame: np.pad(frame, bars))
     film(tmp_path / "pool/monday/17.mp4", 2, speed)
-    pool = [video(path, path) for path in ("17.avi", "square/17.mp4", "monday/17.mp4")]
+    copies = {"17.avi", "square/17.mp4", "padded/17.mp4"}
+    pool = [video(path, path) for path in (*copies, "monday/17.mp4")]
     clips, tested = [video("wave/17.mp4", "x", role="test")], str(tmp_path / "clips")
 
     ids = leaking_videos(pool, str(tmp_path / "pool"), clips, TestClips(tested, ("s",)))
 
-    assert ids == {"17.avi", "square/17.mp4"}
+    assert ids == copies
 
 
 def test_the_segments_and_pieces_of_a_test_recording_leak():

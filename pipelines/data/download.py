@@ -167,7 +167,7 @@ def _needless_of_kinetics(
     fills_gaps = has_tables and not (root / STATE / FINISHED).exists()
     max_lacking = 0.0 if fills_gaps else MAX_SKIPPED_FRACTION
     # No table lists the replacements, so any video in their folder stands for all.
-    folders = {video.path.partition("/")[0] for video in present}
+    folders = set() if fills_gaps else {video.path.partition("/")[0] for video in present}
     folders -= {urls.folder for urls in archives_of}
     for urls, files in archives_of.items():
         num_done = sum(_is_done(file, root) for file in files)

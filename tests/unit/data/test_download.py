@@ -433,7 +433,7 @@ def test_a_refused_download_does_not_block_a_subset_of_ucf101(ucf101, monkeypatc
 def nearly_complete(kinetics, monkeypatch):
     """A Kinetics that lacks the videos b and c, which are few enough to be tolerated."""
     monkeypatch.setattr(download, "MAX_SKIPPED_FRACTION", 0.7)
-    bring("data/kinetics400", clips("train/a", "val/v", "replacement/a"))
+    bring("data/kinetics400", clips("train/a", "val/v", "replacement/x/a"))
     motion("kinetics400")
     return kinetics
 
@@ -457,6 +457,7 @@ def test_deleting_the_records_fills_a_small_gap_in_kinetics(nearly_complete):
 
     assert len(listing("kinetics400").videos) == 4
     assert "part v.tar.gz" not in fetched(nearly_complete)
+    assert any(name.startswith("replacement") for name in fetched(nearly_complete))
 
 
 def test_an_interrupted_download_is_completed_however_little_it_lacks(kinetics, monkeypatch):

@@ -126,7 +126,8 @@ class Flow(torch.nn.Module):
 
 
 def long_history(train, text):
-    schedule = {"unit": "steps", "length": 40, "drops": [], "validate_every": 40}
+    # After 40 steps, rounding decides whether a collapsing head is below the limit.
+    schedule = {"unit": "steps", "length": 80, "drops": [], "validate_every": 80}
     optimizer = RECIPE["optimizer"] | {"learning_rate": 1.0}
     model = train(text, schedule=RECIPE["schedule"] | schedule, optimizer=optimizer)
     return read_history(model.with_name("history.parquet"))

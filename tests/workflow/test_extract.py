@@ -219,11 +219,14 @@ def test_only_videos_whose_flow_is_lost_are_named(tmp_path, monkeypatch):
     save_settings("videos_extract", Path("videos"), 2, {})
     assert saved_value("videos_extract", "motion.flow.source") == "tvl1"
     save_settings("new_extract", Path("new"), 2, {})
-    assert saved_value("new_extract", "motion.flow.source") == "tvl1-dis"
+    assert saved_value("new_extract", "motion.flow.source") == "tvl1"
+    save_settings("new_extract", Path("new"), 2, {"motion.flow.source": "tvl1-dis"})
+    save_settings("third_extract", Path("third"), 2, {})
+    assert saved_value("third_extract", "motion.flow.source") == "tvl1-dis"
     save_settings("videos_extract", Path("videos"), 2, {"motion.flow.source": None})  # as in 0.14
     save_settings("second_extract", Path("second"), 2, {})
     assert saved_value("second_extract", "motion.flow.source") == "tvl1"
-    for name in ("new", "second"):
+    for name in ("new", "second", "third"):
         Path(f"{name}_extract.yaml").unlink()
     assert "fast (" not in extract_flow(tmp_path, "videos", "--method", "tvl1-dis")
 

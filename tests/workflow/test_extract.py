@@ -205,6 +205,19 @@ def extract_flow(folder, *options):
 
 
 @pytest.mark.slow
+def test_the_default_method_beside_tvl1_gets_a_warning(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("test/a").mkdir(parents=True)
+    for number, frame in enumerate(pan([1, 1])):
+        cv2.imwrite(f"test/a/{number}.jpg", frame)
+    save_settings("edges_extract", Path("edges"), 1, {"motion.edges.flow": "tvl1"})
+    save_settings("train_extract", Path("train"), 1, {"motion.flow.source": "tvl1"})
+
+    assert "the method for flow is tvl1 in train_extract.yaml." in extract_flow(tmp_path, "test")
+    assert "comparable" not in extract_flow(tmp_path, "test", "--method", "tvl1-dis")
+
+
+@pytest.mark.slow
 def test_only_videos_whose_flow_is_lost_are_named(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for name, step_px in (("slow", 1), ("fast", 16)):
@@ -219,14 +232,11 @@ def test_only_videos_whose_flow_is_lost_are_named(tmp_path, monkeypatch):
     save_settings("videos_extract", Path("videos"), 2, {})
     assert saved_value("videos_extract", "motion.flow.source") == "tvl1"
     save_settings("new_extract", Path("new"), 2, {})
-    assert saved_value("new_extract", "motion.flow.source") == "tvl1"
-    save_settings("new_extract", Path("new"), 2, {"motion.flow.source": "tvl1-dis"})
-    save_settings("third_extract", Path("third"), 2, {})
-    assert saved_value("third_extract", "motion.flow.source") == "tvl1-dis"
+    assert saved_value("new_extract", "motion.flow.source") == "tvl1-dis"
     save_settings("videos_extract", Path("videos"), 2, {"motion.flow.source": None})  # as in 0.14
     save_settings("second_extract", Path("second"), 2, {})
     assert saved_value("second_extract", "motion.flow.source") == "tvl1"
-    for name in ("new", "second", "third"):
+    for name in ("new", "second"):
         Path(f"{name}_extract.yaml").unlink()
     assert "fast (" not in extract_flow(tmp_path, "videos", "--method", "tvl1-dis")
 

@@ -208,13 +208,18 @@ def extract_flow(folder, *options):
 def test_the_default_method_beside_tvl1_gets_a_warning(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     Path("test/a").mkdir(parents=True)
-    for number, frame in enumerate(pan([1, 1])):
+    for number, frame in enumerate(pan([1] * 7)):
         cv2.imwrite(f"test/a/{number}.jpg", frame)
     save_settings("edges_extract", Path("edges"), 1, {"motion.edges.flow": "tvl1"})
     save_settings("train_extract", Path("train"), 1, {"motion.flow.source": "tvl1"})
+    save_settings("test_extract", Path("test"), 1, {})
+    Path("backup_extract.yaml").write_text(Path("edges_extract.yaml").read_text())
 
     assert "the method for flow is tvl1 in train_extract.yaml." in extract_flow(tmp_path, "test")
-    assert "comparable" not in extract_flow(tmp_path, "test", "--method", "tvl1-dis")
+    output = extract_flow(tmp_path, "test", "--method", "tvl1")
+    assert "the method for flow is tvl1-dis in edges_extract.yaml." in output
+    Path("edges_extract.yaml").unlink()
+    assert "comparable" not in extract_flow(tmp_path, "test")
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@ from pathlib import Path
 
 # CITATION.cff repeats it. No job depends on it: see `provenance.results_version`.
 # Between releases, it is the development version of the next one.
-__version__ = "0.15.0.dev0"
+__version__ = "0.16.0.dev0"
 
 # Relative to the folder that contains the package. A clone has a placeholder in this file, which
 # setup.py and `git archive` replace with the commit.

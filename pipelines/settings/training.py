@@ -187,10 +187,12 @@ class ScheduleConfig(Config):
                 f"{key_path}.warmup: expected less than length, which is {self.length}, found "
                 f"{self.warmup}: the learning rate would never be reached"
             )
-        if self.unit == "steps" and self.decay == "step" and self.drops == EPOCHS_OF_DROPS:
+        are_early = 0 < max(self.drops, default=0) < self.length / 100
+        are_epochs = are_early or self.drops == EPOCHS_OF_DROPS
+        if self.unit == "steps" and self.decay == "step" and are_epochs:
             raise ConfigError(
-                f"{key_path}.drops: expected step numbers, found the default epochs "
-                f"{list(self.drops)}; set drops or choose another decay"
+                f"{key_path}.drops: expected step numbers, found the epochs {list(self.drops)}. "
+                "With `unit: steps`, give `drops`, `warmup` and `validate_every` in steps too"
             )
 
 

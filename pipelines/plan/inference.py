@@ -6,13 +6,12 @@ from pathlib import Path
 
 from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError
-from pipelines.labs.classifiers import run_list
 from pipelines.plan.classifiers import MOTION, described, features_folder, looks_folder
 from pipelines.plan.datasets import MODEL_SUBSETS, STUDENT_SUBSETS
 from pipelines.plan.events import has_recordings, unit_settings
 from pipelines.plan.plan import Plan
-from pipelines.plan.runs import batched_runs, compared, declared, final_run, learned, runs
-from pipelines.plan.stage import Stage, new_input
+from pipelines.plan.runs import compared, declared, final_run, runs
+from pipelines.plan.stage import Stage
 from pipelines.plan.video import check_whole_videos
 from pipelines.settings.methods import (
     ENCODER_ROWS,
@@ -30,7 +29,6 @@ def export_model(plan: Plan, target: str) -> Stage:
     if has_recordings(plan, target):
         return _export_detector(plan, target, f"results/events/{target}", model)
     first_runs, retrained = _first_runs(plan, target), []
-    triggers = _repair_stale_model(plan, target, model)
     if plan.settings.targets[target]["final_labels"] == "all":
         retrained = [_model(final_run(plan, target, _best_method(plan, target)))]
     predictions = {method: run.predictions for method, run in first_runs.items()}
@@ -38,21 +36,8 @@ def export_model(plan: Plan, target: str) -> Stage:
     needed = [*predictions.values(), *map(_model, first_runs.values()), *retrained]
     return Stage(
         {"comparison": comparison, "retrained": retrained, "runs": predictions, "model": model},
-        files=[comparison, *declared(plan, target, needed), *triggers],
+        files=[comparison, *declared(plan, target, needed)],
     )
-
-
-def _repair_stale_model(plan: Plan, target: str, model: str) -> list[str]:
-    """Legacy (0.11): repeat an export that was skipped. A dry run gets an input that shows this."""
-    if not batched_runs(plan, target):
-        return []
-    path = Path(learned(plan, target))
-    if not run_list.may_be_stale(Path(model, "config.json"), path):
-        return []
-    if plan.is_dry:
-        return [new_input(model)]
-    run_list.add_digests(path)
-    return []
 
 
 def export_fast_model(plan: Plan, target: str) -> Stage:

@@ -27,7 +27,7 @@ def wrap_execute(workflow: Snakemake, wrapper: Callable[..., None]) -> None:
     """Route `workflow.execute` through `wrapper(call, executor_plugin, executor_settings)`.
 
     Snakemake has no hook before planning, for a dry run, or for a run with nothing to do. We need
-    one to lock the folder, migrate old results, explain misspelt targets and print the forecast.
+    one to lock the folder, move old results, explain misspelt targets and print the forecast.
     """
     signature = _signature(workflow, "execute", "executor_plugin", "executor_settings")
     execute = workflow.execute

@@ -113,7 +113,7 @@ def write_comparison(path: Path, rows: Sequence[Compared]) -> None:
 
 
 def read_comparison(path: Path) -> list[Compared]:
-    """Read what `write_comparison` wrote, now or in earlier releases."""
+    """Read what `write_comparison` wrote."""
     try:
         with path.open(newline="", encoding="utf-8") as table:
             filled_cells = [

@@ -1,8 +1,9 @@
-"""Each release's finished project repeats nothing expensive, and its models still work.
+"""Each release's finished project opens and loses nothing; the last one repeats nothing.
 
 `tests/releases/make_project.py` made these projects with the releases' own code.
 """
 
+import re
 import shutil
 from pathlib import Path
 
@@ -12,9 +13,12 @@ import pytest
 import yaml
 
 from pipelines.cli.main import build_parser, main
+from pipelines.io.errors import ConfigError
+from pipelines.io.file_identity import file_digest
 from pipelines.io.provenance import NAME
+from pipelines.io.version import __version__
 from pipelines.runner.reuse import REUSED
-from tests.releases.make_project import ANSWERS, HERE, TEACHER, has_digests, reports_and_models
+from tests.releases.make_project import ANSWERS, HERE, TEACHER, reports_and_models
 from tests.workflow.workspace import REPOSITORY, Workspace
 
 pytestmark = pytest.mark.slow
@@ -60,21 +64,53 @@ def project(request, tmp_path, monkeypatch):
     return unpacked(HERE / f"{request.param}.tar.xz", tmp_path)
 
 
-def test_an_upgrade_repeats_nothing_expensive_and_reads_the_stored_results(project):
+def checksums(folder):
+    files = (path for path in Path(folder).rglob("*") if path.is_file())
+    return {path.as_posix(): file_digest(path) for path in files}
+
+
+@pytest.mark.parametrize("project", RELEASES[-1:], indirect=True)
+def test_the_last_release_repeats_nothing_expensive(project):
+    assert project.counts(*reports_and_models(project.base["targets"])).keys() <= CHEAP_RULES
+
+
+def test_an_upgrade_loses_no_model_and_its_embeddings_can_be_searched(project):
     targets = [*project.base["targets"]]
-    files = reports_and_models(targets)
-    assert project.counts(*files).keys() <= CHEAP_RULES
+    files, stored = reports_and_models(targets), checksums("results")
+    project.plan(*files)
+    assert checksums("results") == stored
 
     reports = [Path(f"results/{target}.html") for target in targets]
     for report in reports:
         report.unlink()
-    assert len(project.plan(*files)) == len(reports)
     project.make(*files)
 
     assert all(f"Written by {NAME}" in report.read_text() for report in reports)
+    assert not project.plan(*files)
+    motion("clean", "--remove")
+    paths = {digest: Path(path) for path, digest in checksums("results").items()}
+    models = {name: paths[stored[f"results/{name}_model/model.safetensors"]] for name in targets}
+    embeddings = "answers/embeddings.parquet"
+    motion("search", str(models["mine"].parent), "clips/rise0.avi", "--in", embeddings)
 
 
-@pytest.mark.parametrize("project", marked(filter(has_digests, RELEASES)), indirect=True)
+@pytest.mark.parametrize("project", ["0.1"], indirect=True)
+def test_results_without_hashes_are_moved_aside_once(project):
+    stored = checksums("results")
+
+    answer = project.snakemake("results/mine_model/config.json", "--cores", "2")
+
+    assert "results/before_upgrade/" in answer.stdout
+    moved = checksums("results/before_upgrade")
+    assert {path.replace("before_upgrade/", ""): digest for path, digest in moved.items()} == stored
+    assert "before_upgrade" not in project.snakemake("results/mine.csv", "--cores", "2").stdout
+    query = "clips/rise0.avi", "--in", "answers/embeddings.parquet"
+    with pytest.raises(ConfigError, match="results/former/mine_model/") as refusal:
+        motion("search", "results/mine_model", *query)
+    motion("search", re.search(r"results/former/[^,]+", str(refusal.value))[0], *query)
+
+
+@pytest.mark.parametrize("project", RELEASES[-1:], indirect=True)
 def test_recorded_digests_still_match(project):
     # Only the digests can now tell that the videos are the same.
     shutil.rmtree(".snakemake/metadata")
@@ -112,13 +148,11 @@ def test_the_verdicts_of_release_09_are_renewed_without_training(tmp_path):
     model, trained = tmp_path / "results/days_model", tmp_path / "results/events/days"
     weights = (model / "model.safetensors").read_bytes()
     times = {path: path.stat().st_mtime_ns for path in trained.iterdir()}
-    (model / "README.md").write_text("outdated")
-    assert project.counts("results/days.html") == {"build_page": 1}
+    assert "verdicts" in project.snakemake("results/days_model/config.json", "-n").stdout
 
-    command = "make results/days_model/README.md --force --configfile mine.yaml"
-    answer = project.execute(["pipelines.cli.main", *command.split()])
+    project.make("results/days_model/config.json")
 
-    assert answer.returncode == 0, answer.stdout
-    assert "## Totals" in (model / "README.md").read_text()
+    assert __version__ in (model / "README.md").read_text()
+    assert not project.plan("results/days_model/config.json")
     assert (model / "model.safetensors").read_bytes() == weights
     assert {path: path.stat().st_mtime_ns for path in times} == times

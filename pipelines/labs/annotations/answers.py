@@ -17,11 +17,6 @@ from pipelines.video.video_files import path_cell
 
 ANSWERS = "answers.csv"
 ANSWER_COLUMNS = ("video", "start", "end", "label", "answer", "subject")
-# Legacy (0.12): the warning about its models.
-SCORED_ANSWERS = (
-    "An earlier release trained this model, and scored the answers to `motion ask` as annotations. "
-    "Its scores and verdicts may be wrong; renew them with `motion train FOLDER --force`."
-)
 _NEEDED = ANSWER_COLUMNS[:-1]
 _MEANINGS = {"yes": True, "y": True, "no": False, "n": False}
 

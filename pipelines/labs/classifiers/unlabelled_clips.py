@@ -52,7 +52,7 @@ class UnlabelledUse(msgspec.Struct, frozen=True):
 
     @classmethod
     def of_stamp(cls, stamp: Mapping[str, str]) -> "UnlabelledUse":
-        return msgspec.json.decode(stamp[STAMP_KEY], type=cls)
+        return msgspec.json.decode(stamp.get(STAMP_KEY, "{}"), type=cls)
 
 
 def screen(

@@ -107,10 +107,9 @@ def read_reviewed(tested: Path) -> list[str]:
     return msgspec.json.decode(read_stamp(tested).get("reviewed", "[]"), type=list[str])
 
 
-def read_num_answers(tested: Path) -> int | None:
-    """Return the number of answers trained on. Legacy (0.12): None, and they were scored too."""
-    text = read_stamp(tested).get("num_answers")
-    return None if text is None else int(text)
+def read_num_answers(tested: Path) -> int:
+    """Return the number of answers to `motion ask` that were trained on."""
+    return int(read_stamp(tested).get("num_answers", 0))
 
 
 def read_validation(tested: Path) -> Validation:

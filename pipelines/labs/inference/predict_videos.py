@@ -14,6 +14,8 @@ from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.csv_rows import as_cell, beginning_of, has_columns, write_csv_rows
 from pipelines.io.errors import ConfigError, ContractError, MachineError
 from pipelines.io.features_store import read_features
+from pipelines.io.file_identity import file_digest
+from pipelines.io.former_outputs import list_former_models
 from pipelines.io.parquet import read_columns, read_stamp, read_table, schema_of, write_table
 from pipelines.io.progress import Progress
 from pipelines.io.system import slashed
@@ -106,13 +108,21 @@ def _no_embeddings(path: Path, actual: str) -> ContractError:
     )
 
 
+def _advise_former_model(metadata: Mapping[str, str]) -> str:
+    """Name the replaced model that made some embeddings, if its project has kept it."""
+    for weights in (*list_former_models(), *list_former_models(Path(metadata["folder"]))):
+        if file_digest(weights) == metadata["model"]:
+            return f"search with their model, which is kept in {weights.parent.as_posix()}, or "
+    return ""
+
+
 def _read_file(path: Path, model: Model | None) -> list[Prediction]:
     frame = read_table(path, RESULTS_SCHEMA, "predict_videos")
     metadata = read_stamp(path)
     if model is not None and metadata["model"] != model.config.weights_sha256:
         raise ConfigError(
             f"{path}: expected embeddings of this model, found those of another; "
-            "run motion embed again"
+            f"{_advise_former_model(metadata)}run motion embed again"
         )
     classes = json.loads(metadata["classes"])
     frame = frame.astype({"start": object, "end": object}).where(frame.notna(), None)

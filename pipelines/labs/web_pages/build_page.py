@@ -19,7 +19,7 @@ from pipelines.io.errors import listed
 from pipelines.io.parquet import read_stamp
 from pipelines.io.system import command_line
 from pipelines.labs.classifiers.calibration import stated_percent
-from pipelines.labs.classifiers.unlabelled_clips import STAMP_KEY, UnlabelledUse, protocol_text
+from pipelines.labs.classifiers.unlabelled_clips import UnlabelledUse, protocol_text
 from pipelines.labs.student.comparison import StudentComparison
 from pipelines.labs.web_pages import TEMPLATES, findings
 from pipelines.labs.web_pages.previous_score import Score, since_last_time
@@ -256,15 +256,8 @@ def unlabelled_protocols(methods: Sequence[MethodConfig]) -> list[str]:
     for row in methods:
         if row.method not in LEARN_UNLABELLED:
             continue
-        stamps = [read_stamp(Path(path)) for path in row.test]
-        if all(STAMP_KEY in stamp for stamp in stamps):
-            text = protocol_text([*map(UnlabelledUse.of_stamp, stamps)])
-        else:  # Legacy (0.6)
-            text = (
-                "An earlier version computed this score, and did not leave out unlabelled clips "
-                "of test recordings. To leave them out, run `motion train` with --force."
-            )
-        if text:
+        uses = [UnlabelledUse.of_stamp(read_stamp(Path(path))) for path in row.test]
+        if text := protocol_text(uses):
             lines.append(f"{method_name(row.method)}: {text}")
     if any(row.method not in FEATURE_ROWS for row in methods):
         lines.append("Pretraining uses all unlabelled clips, including any of test recordings.")

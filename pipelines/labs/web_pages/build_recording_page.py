@@ -14,7 +14,7 @@ from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import as_command
 from pipelines.io.scores import score_text
 from pipelines.labs.annotations import intervals
-from pipelines.labs.annotations.answers import ANSWERS, SCORED_ANSWERS
+from pipelines.labs.annotations.answers import ANSWERS
 from pipelines.labs.annotations.skipped import skipped_notes
 from pipelines.labs.annotations.timed_events import Event, with_length
 from pipelines.labs.events.tested_recordings import (
@@ -193,10 +193,8 @@ def notes(
     return lines
 
 
-def on_answers(root: Path, num_answers: int | None = None) -> list[str]:
+def on_answers(root: Path, num_answers: int) -> list[str]:
     """Return a note that answers to `motion ask` are not evaluated, if there are any."""
-    if num_answers is None and (root / ANSWERS).is_file():
-        return [SCORED_ANSWERS]
     if not num_answers:
         return []
     return [

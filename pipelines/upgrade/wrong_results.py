@@ -1,0 +1,108 @@
+"""The results of earlier releases that are known to be wrong. Their jobs are outdated.
+
+A correction that changes a job's hash or inputs needs no row here. Neither does one that concerns
+all results of a command: raise its `RESULTS_VERSION`.
+"""
+
+import json
+import re
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from pipelines.io.errors import ContractError
+
+Settings = Mapping[str, Any]
+
+
+class FinishedJob(NamedTuple):
+    outputs: Sequence[Path]
+    # Returns today's settings. An export has none yet: they depend on a Snakemake checkpoint.
+    plan_settings: Callable[[], Settings]
+
+
+class WrongResult(NamedTuple):
+    """`is_wrong` must be false once the job has run again, so the job must not reuse its output."""
+
+    rules: tuple[str, ...]
+    is_wrong: Callable[[FinishedJob], bool]
+    reason: str
+
+
+def _read_stamp(path: Path) -> dict[str, str]:
+    from pipelines.io.parquet import read_stamp  # slow to load
+
+    return read_stamp(path)
+
+
+def _used_test_recordings(settings: Settings, predictions: Path) -> bool:
+    """Up to 0.6, a classifier's unlabelled clips were neither screened nor counted."""
+    return bool(settings.get("clip_folders")) and "unlabelled" not in _read_stamp(predictions)
+
+
+def _has_unscreened_runs(job: FinishedJob) -> bool:
+    settings = job.plan_settings()
+    runs = settings.get("runs", [{"settings": settings, "out": job.outputs[0]}])
+    return any(_used_test_recordings(run["settings"], Path(run["out"])) for run in runs)
+
+
+def _has_independent_verdicts(job: FinishedJob) -> bool:
+    """Release 0.9, which called itself 0.8.0, was the first to write verdicts."""
+    card = job.outputs[0].with_name("README.md").read_text("utf-8")
+    return bool(re.search(r"## Totals.*Written by motion-pipelines 0\.[89]\.", card, re.DOTALL))
+
+
+def _is_stale_export(job: FinishedJob) -> bool:
+    """Up to 0.11, the list of classifiers had no digests, so it looked unchanged."""
+    config = job.outputs[0]
+    stored = Path("results/settings/export_model", config.parent.name.removesuffix("_model"))
+    inputs = json.loads((stored / "settings.json").read_bytes())["made_from"]["files"]
+    return any(
+        path.name == "classifiers.txt"
+        and path.read_bytes().startswith(b"results/")
+        and path.stat().st_mtime_ns > config.stat().st_mtime_ns
+        for path in map(Path, inputs)
+    )
+
+
+def _scored_answers(job: FinishedJob) -> bool:
+    """Up to 0.12, a detector's answers were not counted apart from its annotations."""
+    recordings = json.loads(Path(job.plan_settings()["recordings"]).read_bytes())
+    has_answers = any(recording.get("answers") for recording in recordings)
+    return has_answers and "num_answers" not in _read_stamp(job.outputs[0])
+
+
+WRONG_RESULTS = (
+    WrongResult(
+        ("classify_videos", "learn_classifiers"),
+        _has_unscreened_runs,
+        "release 0.6 or earlier also trained on unlabelled clips of test recordings",
+    ),
+    WrongResult(
+        ("export_model", "export_fast_model"),
+        _has_independent_verdicts,
+        "the verdicts of release 0.9 treat all recordings as independent",
+    ),
+    WrongResult(
+        ("export_model",),
+        _is_stale_export,
+        "release 0.11 or earlier did not export the model again when its classifiers changed",
+    ),
+    WrongResult(
+        ("learn_events", "learn_fast_detector"),
+        _scored_answers,
+        "release 0.12 or earlier scored the answers to `motion ask` as annotations",
+    ),
+)
+RULES = {rule for result in WRONG_RESULTS for rule in result.rules}
+
+
+def explain_wrong_result(rule: str, job: FinishedJob) -> str:
+    """Return why the stored outputs of a job are wrong, or ""."""
+    for result in WRONG_RESULTS:
+        # A missing or damaged file is reported by the job that reads it.
+        with suppress(OSError, ValueError, KeyError, ContractError):
+            if rule in result.rules and result.is_wrong(job):
+                return result.reason
+    return ""

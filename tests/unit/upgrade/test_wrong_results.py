@@ -1,0 +1,46 @@
+import json
+import os
+from pathlib import Path
+
+import pandas as pd
+import pyarrow as pa
+import pytest
+
+from pipelines.io.atomic import write_text
+from pipelines.io.parquet import write_table
+from pipelines.upgrade.wrong_results import FinishedJob, explain_wrong_result
+
+
+@pytest.mark.parametrize(
+    ("folders", "stamp", "is_wrong"),
+    [(["pool"], {}, True), ([], {}, False), (["pool"], {"unlabelled": "{}"}, False)],
+)
+def test_a_classifier_is_wrong_if_its_unlabelled_clips_were_not_screened(
+    tmp_path, folders, stamp, is_wrong
+):
+    path, settings = tmp_path / "test.parquet", {"clip_folders": folders}
+    write_table(path, pd.DataFrame({"a": [1]}), pa.schema([("a", pa.int64())]), stamp)
+    batch = {"runs": [{"settings": settings, "out": str(path)}]}
+
+    single = explain_wrong_result("classify_videos", FinishedJob([path], lambda: settings))
+    batched = explain_wrong_result("learn_classifiers", FinishedJob([path], lambda: batch))
+
+    assert bool(single) == bool(batched) == is_wrong
+
+
+@pytest.mark.parametrize(
+    ("line", "seconds", "is_wrong"),
+    [("results/a", 3, True), ("results/a", 1, False), ("0123  results/a", 3, False)],
+)
+def test_an_export_is_wrong_if_a_list_without_digests_is_newer(
+    tmp_path, monkeypatch, line, seconds, is_wrong
+):
+    monkeypatch.chdir(tmp_path)
+    runs, model = Path("classifiers.txt"), Path("results/a_model/config.json")
+    settings = Path("results/settings/export_model/a/settings.json")
+    write_text(settings, json.dumps({"made_from": {"files": [str(runs)]}}))
+    for path, text, time in (runs, line, seconds), (model, "{}", 2):
+        write_text(path, text)
+        os.utime(path, (time, time))
+
+    assert bool(explain_wrong_result("export_model", FinishedJob([model], dict))) == is_wrong

@@ -90,7 +90,7 @@ targets:
   ucf101:
     preset: paper
     source: [kinetics400] # without Kinetics: [ucf101]
-    teacher_labels: {dataset: ucf101, split: split1}
+    teacher_labels: {dataset: ucf101} # one teacher for each split
   hmdb51:
     preset: paper
     source: [kinetics400]

@@ -32,7 +32,6 @@ targets:
   ucf101:
     preset: mosi_motion_ucf101
     source: [ucf101]
-    teacher_labels: {dataset: ucf101, split: same}
     splits: [split1]
     seeds: *seeds
 # MoSI and its baseline get the same searches, on a third of the labelled training recordings.

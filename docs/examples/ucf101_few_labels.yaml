@@ -6,7 +6,6 @@ targets:
   ucf101:
     preset: laptop_tables
     source: [ucf101] # all training videos, without their labels
-    teacher_labels: {dataset: ucf101, split: same}
     splits: [split1]
     seeds: [0, 1, 2, 3] # each draws other labelled recordings
     methods: [random, appearance, mers, mars, stc, distinit, supervised, motionfit, motion_teacher, motion_and_looks, rgb_student]

@@ -6,6 +6,5 @@ targets:
   ucf101:
     preset: laptop_tables
     source: [ucf101]
-    teacher_labels: {dataset: ucf101, split: same}
     splits: [split1]
     seeds: [0, 1, 2, 3, 4, 5, 6, 7] # each pretrains again and draws other labelled recordings

@@ -6,7 +6,6 @@ targets:
   ucf101:
     preset: laptop
     source: [ucf101] # the training videos, without their labels
-    teacher_labels: {dataset: ucf101, split: same}
     splits: [split1]
     seeds: [0, 1, 2]
     methods: [random, supervised, motionfit, motion_teacher] # without this line, the table also has appearance, mers and mars

@@ -16,6 +16,7 @@ class NetworkFields(TypedDict):
 class RunFields(TypedDict):
     runs: Sequence[RunConfig]
     histories: list[str]
+    teacher_split: str
     retrievals: list[str]
     trainings: Mapping[str, Sequence[str]]
     num_clusters: Mapping[str, int]

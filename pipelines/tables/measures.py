@@ -1,6 +1,6 @@
 """Score the rows of a table: one line for each row and measure."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from statistics import fmean
 from typing import NamedTuple
 
@@ -84,9 +84,7 @@ def measure_lines(table: TableConfig, scored: TableCounts) -> list[publication.R
         if texts:
             log.warning("%s: %s", name, "; ".join(texts))
     lines = [
-        _line(row, name, scored, remarks, table.is_smoke)
-        for row in table.rows
-        for name in row.measures
+        _line(row, name, scored, remarks, table) for row in table.rows for name in row.measures
     ]
     return qualify([*lines, *map(_printed_line, table.others)], table.scope)
 
@@ -129,7 +127,7 @@ def _line(
     measure: str,
     scored: TableCounts,
     remarks_by_row: Mapping[str, Sequence[str]],
-    is_smoke: bool,
+    table: TableConfig,
 ) -> publication.Row:
     """Summarise the runs of one row and measure."""
     counts, baseline = _compared(row, measure, scored)
@@ -147,16 +145,24 @@ def _line(
         reason = row.unavailable or f"needs the row {other}, which was not measured"
         return line | {"status": "published" if row.is_quoted else "unavailable", "reason": reason}
     numbers = summarise(counts, baseline)._asdict()
-    remarks = [*remarks_by_row[row.name], row.note]
+    remarks = [*_clean_scores(table, counts, baseline), *remarks_by_row[row.name], row.note]
     if measure in RELATIVE_MEASURES and other != row.name:
         remarks += [f"in the baseline, {remark}" for remark in remarks_by_row[other]]
     if numbers["low"] is not None and len(recordings_of(counts)) == 1:
         remarks.append(SEEDS_ONLY if UNDIVIDED in recordings_of(counts) else ONE_RECORDING)
     return line | {
         **{name: publication.rounded(value) for name, value in numbers.items()},
-        "status": "smoke" if is_smoke else "measured",
-        "reason": SMOKE if is_smoke else "; ".join(filter(None, remarks)),
+        "status": "smoke" if table.is_smoke else "measured",
+        "reason": SMOKE if table.is_smoke else "; ".join(filter(None, remarks)),
     }
+
+
+def _clean_scores(table: TableConfig, counts: Counts, baseline: Counts) -> Iterator[str]:
+    """Give every row's score on the split of a shared teacher, since the other splits leak."""
+    for split in sorted({row.teacher_split for row in table.rows}):
+        scores = [score for run, score in percents(counts, baseline).items() if run.split == split]
+        if 0 < len(scores) < len(counts):
+            yield f"{publication.rounded(fmean(scores))} on {split} alone"
 
 
 def _printed_line(item: Printed) -> publication.Row:

@@ -36,6 +36,7 @@ class RowConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     # History files of all trainings behind the runs, by what a remark calls them.
     trainings: dict[str, tuple[str, ...]] = {}
     num_clusters: dict[str, int] = {}  # MotionFit's configured K, by file of pseudo-labels.
+    teacher_split: str = ""  # The tested split whose teacher also serves the others, if any.
 
 
 class TableConfig(Arguments, kw_only=True):

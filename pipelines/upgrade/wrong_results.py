@@ -73,6 +73,12 @@ def _scored_answers(job: FinishedJob) -> bool:
     return has_answers and "num_answers" not in _read_stamp(job.outputs[0])
 
 
+def _shared_a_teacher(job: FinishedJob) -> bool:
+    """Up to 0.15, that was UCF101's default. A user may still ask for it."""
+    has_remark = "include test videos of the other splits" in job.outputs[0].read_text("utf-8")
+    return has_remark and not any(row.get("teacher_split") for row in job.plan_settings()["rows"])
+
+
 WRONG_RESULTS = (
     WrongResult(
         ("classify_videos", "learn_classifiers"),
@@ -93,6 +99,11 @@ WRONG_RESULTS = (
         ("learn_events", "learn_fast_detector"),
         _scored_answers,
         "release 0.12 or earlier scored the answers to `motion ask` as annotations",
+    ),
+    WrongResult(
+        ("build_table",),
+        _shared_a_teacher,
+        "the teacher of one split was trained on test videos of the other splits",
     ),
 )
 RULES = {rule for result in WRONG_RESULTS for rule in result.rules}

@@ -48,3 +48,25 @@ def test_a_table_needs_the_documented_datasets(make_plan, table):
 def test_a_missing_dataset_is_named_with_the_key_that_asks_for_it(make_plan):
     with pytest.raises(ConfigError, match=r"(?s)teacher_labels: dataset ucf101.*source: dataset k"):
         build_table(make_plan(), "hmdb51", "table5")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("target", "labels", "teacher_splits", "shared_split"),
+    [
+        ("ucf101", {}, "123", ""),
+        ("ucf101", {"split": "split1"}, "111", "split1"),
+        ("hmdb51", {}, "111", ""),
+    ],
+)
+def test_each_split_of_ucf101_has_its_own_teacher(
+    make_plan, target, labels, teacher_splits, shared_split
+):
+    write_papers_datasets(Path("data"))
+    plan = make_plan(targets={target: {"teacher_labels": labels, "methods": ["motionfit"]}})
+
+    (row,) = (row for row in build_table(plan, target, "table5").settings["rows"] if row["runs"])
+
+    teachers = [run["teacher_labels"] for run in row["runs"]]
+    assert teachers == [f"ucf101.split{number}" for number in teacher_splits]
+    assert row["teacher_split"] == shared_split

@@ -77,3 +77,18 @@ def test_a_row_names_the_number_of_clusters_that_was_used(build, runs, tmp_path)
     table, _ = build(build_table, **table_config("measures", []) | {"rows": rows})
 
     assert ["K = 77" in reason for reason in table["reason"]] == [False, True]
+
+
+@pytest.mark.parametrize(("teacher_split", "expected"), [("split1", ["50.0", "75.0"]), ("", [])])
+def test_a_shared_teacher_adds_its_splits_score_to_all_rows(build, runs, teacher_split, expected):
+    records = [
+        runs.record("random", [1, 1, 0, 0]),
+        runs.record("motionfit", [1, 1, 1, 0]),
+        *(runs.record(method, [1, 1, 1, 1], "split2") for method in ("random", "motionfit")),
+    ]
+    shared = {"teacher_split": teacher_split}
+    config = table_config("table5", ["random", "motionfit"], records, motionfit=shared)
+
+    table, _ = build(build_table, **config)
+
+    assert table["reason"].str.extract(r"([\d.]+) on split1")[0].dropna().tolist() == expected

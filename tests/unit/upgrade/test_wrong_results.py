@@ -44,3 +44,12 @@ def test_an_export_is_wrong_if_a_list_without_digests_is_newer(
         os.utime(path, (time, time))
 
     assert bool(explain_wrong_result("export_model", FinishedJob([model], dict))) == is_wrong
+
+
+@pytest.mark.parametrize(("teacher_split", "is_wrong"), [("", True), ("split1", False)])
+def test_a_table_is_wrong_if_its_teacher_was_shared_unasked(tmp_path, teacher_split, is_wrong):
+    table = tmp_path / "ucf101_table5.csv"
+    table.write_text("they include test videos of the other splits, so only split1 is clean")
+    job = FinishedJob([table], lambda: {"rows": [{"teacher_split": teacher_split}]})
+
+    assert bool(explain_wrong_result("build_table", job)) == is_wrong

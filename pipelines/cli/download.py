@@ -14,8 +14,7 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
     parser = commands.add_parser(
         "download",
         help="download and unpack a dataset used in the papers",
-        description="Download and unpack a dataset. Run the command again to resume. To use a "
-        "mirror's archives instead, save them in the destination first.",
+        description="Download and unpack a dataset. Run the command again to resume.",
     )
     parser.set_defaults(command=_download)
     parser.add_argument("dataset", choices=SOURCES)

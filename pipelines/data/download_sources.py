@@ -26,7 +26,6 @@ class RemoteFile(NamedTuple):
     checksum: str = ""  # "sha256:..." or "md5:..."; "" if none is published
     size_bytes: int | None = None
     has_videos: bool = True  # False for annotations
-    table: str = ""  # of an archive list: the URL of its videos' annotations, relative to `url`
 
 
 class Source(NamedTuple):
@@ -48,16 +47,12 @@ _CVDF_PAGE = "https://github.com/cvdfoundation/kinetics-dataset"
 
 
 def _archives(size: int, part: str, folder: str) -> RemoteFile:
-    url = f"{_CVDF}/{size}/{part}/k{size}_{part}_path.txt"
-    return RemoteFile(url, folder, table=f"../annotations/{_table(size, part)}")
-
-
-def _table(size: int, part: str) -> str:
-    return f"{part}.txt" if size == 600 else f"{part}.csv"
+    return RemoteFile(f"{_CVDF}/{size}/{part}/k{size}_{part}_path.txt", folder)
 
 
 def _annotations(size: int, *parts: str) -> tuple[RemoteFile, ...]:
-    urls = (f"{_CVDF}/{size}/annotations/{_table(size, part)}" for part in parts)
+    suffix = "txt" if size == 600 else "csv"
+    urls = (f"{_CVDF}/{size}/annotations/{part}.{suffix}" for part in parts)
     return tuple(RemoteFile(url, "annotations", has_videos=False) for url in urls)
 
 

@@ -13,6 +13,7 @@ import urllib.parse
 import urllib.request
 import zipfile
 import zlib
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -264,10 +265,8 @@ def test_a_part_of_kinetics_lacks_no_video_and_can_grow(kinetics):
 def test_no_part_of_an_unfinished_download_is_a_dataset(kinetics, interrupted):
     archive = "/kinetics/400/val/part_1.tar.gz"
     kinetics.files["/kinetics/400/val/k400_val_path.txt"] += f"\n{kinetics.url}{archive}".encode()
-    for files in ({}, {"notes.zip": zipped({"notes.txt": b"no mirror"})}):
-        bring(SOURCES[interrupted].root, files)
-        with pytest.raises(fetching.DownloadError, match="404"):
-            motion(interrupted)
+    with pytest.raises(fetching.DownloadError, match="404"):
+        motion(interrupted)
 
     for name in ("kinetics400", "kinetics400_val"):
         with pytest.raises(DatasetError, match=f"motion download {interrupted}$"):
@@ -316,51 +315,10 @@ def test_a_dead_address_is_reported_with_a_remedy(ucf101, kinetics, options, nam
         motion(name, *options)
 
 
-HMDB_LISTS = {
-    f"{label}_test_split{split}.txt": f"{label}.avi 1 \n".encode()
-    for label in ("run", "wave")
-    for split in "123"
-}
-HMDB_VIDEOS = {f"hmdb51/{name}/{name}.avi": CONTENT for name in ("run", "wave")}
-MIRRORS = {
-    "ZIP, and loose lists": {"hmdb51.zip": zipped(HMDB_VIDEOS)}
-    | {f"lists/{name}": text for name, text in HMDB_LISTS.items()},
-    "everything in one": {"HMDB.TAR.XZ": tarred(HMDB_VIDEOS | HMDB_LISTS, "w:xz")},
-    "other formats under the official names": {
-        "test_train_splits.rar": tarred(HMDB_LISTS, "w:bz2"),
-        "videos/hmdb51_org.rar": zipped(HMDB_VIDEOS),
-    },
-    "nested, without an extension": {
-        "download": zipped({"a.tar": tarred(HMDB_VIDEOS, "w"), "b.zip": zipped(HMDB_LISTS)})
-    },
-}
-
-
 def bring(root, files):
     for name, content in files.items():
         Path(root, name).parent.mkdir(parents=True, exist_ok=True)
         Path(root, name).write_bytes(content)
-
-
-@pytest.mark.parametrize("mirror", MIRRORS)
-def test_archives_from_a_mirror_replace_dead_addresses(server, monkeypatch, mirror):
-    monkeypatch.setattr(archives, "rar_programs", list)
-    bring("data/hmdb51", MIRRORS[mirror])
-
-    for options in (("--dry-run",), (), ()):
-        motion("hmdb51", *options)
-
-    assert (len(listing("hmdb51").videos), server.requests) == (2, [])
-    assert all(Path("data/hmdb51", name).is_file() for name in MIRRORS[mirror])
-
-
-def test_only_the_lists_are_downloaded_for_a_mirror_of_the_videos(ucf101):
-    videos = {f"UCF-101/v_HandStandPushups_g0{group}_c01.avi": b"x" for group in (1, 8)}
-    bring("data/ucf101", {"UCF101.tar": tarred(videos, "w")})
-
-    motion("ucf101")
-
-    assert (len(listing("ucf101").videos), len(ucf101.requests)) == (2, 1)
 
 
 def fetched(server):
@@ -369,140 +327,56 @@ def fetched(server):
     return [name for name in names if name.endswith(("gz", "videos.zip"))]
 
 
-@pytest.mark.parametrize(("groups", "expected"), [("18", []), ("1", ["UCF101_videos.zip"])])
-def test_unpacked_videos_are_downloaded_only_if_one_is_missing(ucf101, groups, expected):
-    name = "UCF-101/HandstandPushups/v_HandStandPushups_g0{}_c01.avi"
-    bring("data/ucf101", {name.format(group): b"x" for group in groups})
-    motion("ucf101", "--dry-run")
-    assert not ucf101.requests
-
-    motion("ucf101")
-    motion("ucf101")
-
-    assert (len(listing("ucf101").videos), fetched(ucf101)) == (2, expected)
-
-
 @pytest.mark.parametrize(
-    ("present", "expected"),
+    ("name", "path"),
     [
-        ("train/a train/b train/c val/v replacement/a", ""),
-        ("train/a train/b train/c val/v", "r"),
-        ("train_256/abseiling/a train_256/abseiling/b train_256/abseiling/c", "rv"),
-        ("train/a train/b val/v", "rabc"),
+        ("ucf101", "UCF-101/Biking/v_Biking_g01_c01.avi"),
+        ("ucf101", "UCF101.rar"),
+        ("kinetics400", "train_256/abseiling/a.mp4"),
+        ("kinetics400", "train/mirror.7z"),
+        ("kinetics400_val", "v.mp4"),
     ],
 )
-def test_an_unpacked_kinetics_gets_the_parts_that_it_lacks(kinetics, present, expected):
-    bring("data/kinetics400", clips(*present.split()))
+def test_another_copy_is_left_as_it_is_unless_the_user_asks(ucf101, kinetics, name, path):
+    root = Path(SOURCES[name].root)
+    bring(root, {path: CONTENT})
+    before = sorted(Path().rglob("*"))
+
+    with pytest.raises(ConfigError, match=Path(path).name):
+        motion(name)
+    assert (sorted(Path().rglob("*")), fetched(kinetics)) == (before, [])
+
+    (root / ".downloads").mkdir()
+    motion(name)
+    assert fetched(kinetics)
+    assert (root / path).read_bytes() == CONTENT
+
+
+def test_a_finished_dataset_needs_no_server_and_no_record_of_its_archives(server):
+    bring("data/hmdb51", {"hmdb51.zip": b"a", "run/a.avi": b"a", ".downloads/finished": b""})
+
+    motion("hmdb51")
+
+    assert not server.requests
+
+
+def test_emptying_the_records_restores_deleted_videos(kinetics):
+    motion("kinetics400")
+    for path in [*Path().rglob("b*.mp4"), *Path().rglob(".downloads/*")]:
+        path.unlink()
 
     motion("kinetics400")
 
-    assert "".join(name.removeprefix("part ")[0] for name in fetched(kinetics)) == expected
     assert len(listing("kinetics400").videos) == 4
 
 
-def clips(*paths):
-    """Return the files of Kinetics for paths such as train/a."""
-    return {f"{path}{path[-1] * 10}_000001_000011.mp4": CONTENT for path in paths}
+def test_a_saved_archive_must_have_the_published_checksum(ucf101):
+    bring("data/ucf101", {"UCF101_videos.zip": zipped({"a.avi": CONTENT})})
 
-
-def test_a_refused_download_leaves_a_subset_of_kinetics_as_it_was(kinetics, monkeypatch):
-    bring("data/kinetics400", clips("train/abseiling/a", "val/abseiling/v"))
-    before, usage = sorted(Path().rglob("*")), shutil.disk_usage(".")._replace(free=5000)
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
-
-    with pytest.raises(MachineError):
-        motion("kinetics400")
-
-    assert sorted(Path().rglob("*")) == before
-    assert len(listing("kinetics400").videos) == 2
-
-
-def test_a_refused_download_does_not_block_a_subset_of_ucf101(ucf101, monkeypatch):
-    bring("data/ucf101", {"UCF-101/HandstandPushups/v_HandStandPushups_g01_c01.avi": CONTENT})
-    usage = shutil.disk_usage(".")._replace(free=15000)
-    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
-
-    with pytest.raises(MachineError):
+    with pytest.raises(archives.DamagedArchiveError, match="sha256"):
         motion("ucf101")
 
-    subset = catalog.list_videos("mine", {"adapter": "folder", "root": "data/ucf101/UCF-101"})
-    assert len(subset.videos) == 1
-
-
-@pytest.fixture
-def nearly_complete(kinetics, monkeypatch):
-    """A Kinetics that lacks the videos b and c, which are few enough to be tolerated."""
-    monkeypatch.setattr(download, "MAX_SKIPPED_FRACTION", 0.7)
-    bring("data/kinetics400", clips("train/a", "val/v", "replacement/x/a"))
-    motion("kinetics400")
-    return kinetics
-
-
-def test_a_saved_archive_fills_a_small_gap_in_kinetics(nearly_complete):
-    archive = nearly_complete.files["/kinetics/400/train/part b.tar.gz"]
-    bring("data/kinetics400", {"train/part b.tar.gz": archive})
-
-    motion("kinetics400")
-    motion("kinetics400")
-
-    assert (len(listing("kinetics400").videos), fetched(nearly_complete)) == (3, [])
-
-
-def test_deleting_the_records_fills_a_small_gap_in_kinetics(nearly_complete):
-    motion("kinetics400")
-    assert fetched(nearly_complete) == []
-
-    shutil.rmtree("data/kinetics400/.downloads")
-    motion("kinetics400")
-
-    assert len(listing("kinetics400").videos) == 4
-    assert "part v.tar.gz" not in fetched(nearly_complete)
-    assert any(name.startswith("replacement") for name in fetched(nearly_complete))
-
-
-def test_an_interrupted_download_is_completed_however_little_it_lacks(kinetics, monkeypatch):
-    monkeypatch.setattr(download, "MAX_SKIPPED_FRACTION", 0.7)
-    archive = kinetics.files.pop(path := "/kinetics/400/train/part c.tar.gz")
-    with pytest.raises(fetching.DownloadError):
-        motion("kinetics400")
-
-    kinetics.files[path] = archive
-    motion("kinetics400")
-
-    assert len(listing("kinetics400").videos) == 4
-
-
-@pytest.mark.parametrize("name", ["kinetics400", "ucf101"])
-def test_a_dry_run_does_not_deny_that_videos_are_missing(nearly_complete, ucf101, caplog, name):
-    bring("data/ucf101", {"v_HandStandPushups_g01_c01.avi": CONTENT})
-    caplog.clear()
-
-    with caplog.at_level("INFO"):
-        motion(name, "--dry-run")
-
-    assert "Nothing to download" not in caplog.text
-    assert ("lacks 2 of the 3" if name == "kinetics400" else "downloaded too") in caplog.text
-
-
-@pytest.mark.parametrize(("present", "expected"), [("v", []), ("w", ["part v.tar.gz"])])
-def test_validation_videos_that_are_there_are_not_downloaded(kinetics, present, expected):
-    bring("data/kinetics400/val", clips(present))
-
-    motion("kinetics400_val")
-
-    assert fetched(kinetics) == expected
-
-
-def test_videos_in_the_folder_of_another_class_count_as_missing(ucf101, kinetics):
-    names = (f"UCF-101/Biking/v_HandStandPushups_g0{group}_c01.avi" for group in (1, 8))
-    bring("data/ucf101", dict.fromkeys(names, CONTENT))
-    kinetics.files["/kinetics/400/annotations/val.csv"] += b"\nyoga,wwwwwwwwwww,1,11,val,0"
-    bring("data/kinetics400/val", clips("yoga/v", "yoga/w"))
-
-    motion("ucf101")
-    motion("kinetics400_val")
-
-    assert fetched(kinetics) == ["UCF101_videos.zip", "part v.tar.gz"]
+    assert [path.name for path in Path().rglob("*.[az][vi][ip]")] == ["UCF101_videos.zip"]
 
 
 @pytest.mark.parametrize("fault", ["truncated", "gone", "saved and truncated"])
@@ -534,38 +408,16 @@ def test_a_lost_connection_is_not_tried_for_every_archive(kinetics):
     assert len({*fetched(kinetics)}) == download.MAX_UNREACHABLE
 
 
-def test_a_mirror_that_lacks_videos_does_not_finish_the_download(server, monkeypatch):
-    monkeypatch.setattr(archives, "rar_programs", lambda: ["unar"])
-    bring("data/hmdb51", {"a.zip": zipped(HMDB_LISTS | {"run.avi": CONTENT})})
-    with pytest.raises(fetching.DownloadError, match=r"hmdb51_org\.rar"):
-        motion("hmdb51")
-    with pytest.raises(DatasetError, match="not finished"):
-        listing("hmdb51")
-
-    bring("data/hmdb51", {"b.zip": zipped({"wave.avi": CONTENT})})
-    motion("hmdb51")
-
-    assert len(listing("hmdb51").videos) == 2
-
-
-def test_a_mirror_of_kinetics_needs_no_server(server):
-    videos = {f"k/{part}_256/yoga/{part}.mp4": CONTENT for part in ("train", "val")}
-    bring("data/kinetics400", {"kinetics400.zip": zipped(videos)})
-
-    motion("kinetics400")
-
-    assert (len(listing("kinetics400").videos), server.requests) == (2, [])
-
-
-@pytest.mark.parametrize("mode", ["w", "w:gz", "w:bz2", "w:xz", "zip"])
+@pytest.mark.parametrize("mode", ["w", "w:gz", "zip"])
 def test_a_truncated_archive_is_refused(tmp_path, mode):
     files = {"a": CONTENT[:512], "b": CONTENT}
     content = zipped(files) if mode == "zip" else tarred(files, mode)
-    # In a plain tar, the second header begins at byte 1024.
+    path = tmp_path / ("cut.zip" if mode == "zip" else "cut.tar.gz")
+    # In a plain tar, the second header begins at byte 1024. tarfile accepts a cut there.
     for length in (0, 1024, 1100, *random.Random(0).sample(range(5000), 10)):
-        (tmp_path / "cut").write_bytes(content[:length])
+        path.write_bytes(content[:length])
         with pytest.raises(archives.DamagedArchiveError):
-            archives.unpack(tmp_path / "cut", tmp_path / "folder")
+            archives.unpack(path, tmp_path / "folder")
 
 
 def test_a_changed_bit_is_found_without_a_published_checksum(kinetics):
@@ -596,8 +448,9 @@ def test_a_list_may_name_only_archives_on_its_server(kinetics, monkeypatch):
 def test_no_file_is_unpacked_outside_the_folder(tmp_path, name, pack):
     (tmp_path / name).write_bytes(pack({"../outside": b"a"}))
 
-    with pytest.raises(archives.DamagedArchiveError):
+    with suppress(archives.DamagedArchiveError):  # zipfile drops the `..` instead.
         archives.unpack(tmp_path / name, tmp_path / "folder")
+
     assert not (tmp_path / "outside").exists()
 
 

@@ -23,8 +23,7 @@ from pipelines.data import listing
 from pipelines.data.dataset_files import DatasetFiles, fits, one_of, video_stem
 from pipelines.data.manifest import video_id_of
 from pipelines.data.spellings import Spellings, plain_spelling
-from pipelines.io.atomic import encoding_of
-from pipelines.io.csv_rows import CsvRow, read_table
+from pipelines.io.csv_rows import CsvRow, beginning_of, read_table
 from pipelines.io.errors import DatasetError, listed
 from pipelines.settings.datasets import KineticsOptions, kinetics_part
 
@@ -127,21 +126,6 @@ def describe_unlisted(dataset: listing.Listing) -> str:
     )
 
 
-def count_lacking(table: Path, paths: Sequence[str]) -> tuple[int, int]:
-    """Return how many of a table's videos are not among `paths`, and how many it has.
-
-    A file in the folder of another class doesn't count.
-    """
-    plain, rows = cache(plain_spelling), read_table(table, COLUMNS).rows
-    labels = {row.values["youtube_id"]: plain(row.values["label"]) for row in rows}
-    classes, present = {*labels.values()}, set()
-    for path in paths:
-        youtube_id, folder = video_stem(path)[:11], plain(Path(path).parent.name)
-        if folder not in classes or folder == labels.get(youtube_id):
-            present.add(youtube_id)
-    return len(labels.keys() - present), len(labels)
-
-
 def _text_files(root: Path) -> list[Path]:
     """Return the tables and lists that are named after a part, in `root` and its subfolders."""
     folders = [root, *root.glob("[!.]*/"), *root.glob("annotations/[!.]*/")]
@@ -156,11 +140,7 @@ def _text_files(root: Path) -> list[Path]:
 
 def _is_table(path: Path) -> bool:
     """Return whether a file has the official header. PySlowFast's train.csv has none."""
-    if not path.is_file():
-        return False
-    with path.open("rb") as file:
-        beginning = file.read(1024)
-    return "youtube_id" in beginning.decode(encoding_of(beginning), "replace")
+    return path.is_file() and "youtube_id" in beginning_of(path)[:1024]
 
 
 def _has_usual(root: Path) -> bool:

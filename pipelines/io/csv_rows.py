@@ -71,8 +71,7 @@ class _Header(NamedTuple):
 
     line: int  # zero-based line index
     separator: str
-    # The spreadsheet's own delimiter, if it imported each CSV line as one cell; otherwise "".
-    outer: str = ""
+    is_one_cell: bool = False  # True if a spreadsheet has imported each whole line into column A
 
 
 Names = Callable[[Sequence[str]], list[str]]
@@ -203,9 +202,13 @@ def open_sheet(path: Path, needed: Sequence[str], names: Names = list, text: str
     with table_lines(path, text) as lines:
         first_lines = [*islice(lines, MAX_ABOVE)]
         header = _find_header(first_lines, needed, names)
-    source = partial(text_rows, path, header.outer or header.separator, header.line, text)
-    if header.outer:
-        source = partial(_nested_rows, path, [*source()], header.separator, needed, names)
+    if header.is_one_cell:
+        raise DatasetError(
+            f"{path} line {header.line + 1}: expected a cell for each column, found them all in "
+            "column A. Split it with the spreadsheet's 'Text to Columns', after moving any entries "
+            "beside it out of the way"
+        )
+    source = partial(text_rows, path, header.separator, header.line, text)
     with closing(source()) as rows:
         line, cells = next(rows, Row(1, []))
     head, above = [Row(line, [*map(cell_text, cells)])], "".join(first_lines[: header.line])
@@ -229,7 +232,7 @@ def table_lines(path: Path, text: str = "") -> Iterator[Iterator[str]]:
         with path.open("rb") as binary:
             beginning = binary.read(4)
         _check_no_workbook(path, beginning)
-        with path.open(encoding=encoding_of(beginning), newline="") as file:
+        with path.open(encoding=encoding_of(path, beginning, DatasetError), newline="") as file:
             yield file
     except UnicodeDecodeError:
         decoded(path, path.read_bytes(), DatasetError)  # raises with the line number
@@ -256,7 +259,8 @@ def beginning_of(path: Path) -> str:
     for end in range(len(content), max(len(content) - 4, 0), -1):
         with suppress(PipelineError):
             return decoded(path, content[:end])[0]
-    return content.decode("cp1252", "replace")
+    # A table in another encoding must be recognised, so that it is refused and not ignored.
+    return content.replace(b"\0", b"").decode("cp1252", "replace")
 
 
 def has_columns(beginning: str, needed: Sequence[str], names: Names = list) -> bool:
@@ -274,9 +278,7 @@ def has_columns(beginning: str, needed: Sequence[str], names: Names = list) -> b
 def _have_columns(lines: Sequence[str], needed: Sequence[str], names: Names) -> bool:
     header = _find_header(lines, needed, names)
     title = lines[header.line] if lines else ""
-    if header.outer:
-        title = _split(title, header.outer)[0]
-    return {*needed} <= {*names(_split(title, header.separator))}
+    return header.is_one_cell or {*needed} <= {*names(_split(title, header.separator))}
 
 
 def write_csv_rows(
@@ -305,7 +307,7 @@ def encoded(text: str, encoding: str = "utf-8") -> bytes:
     """Encode a table, adding a byte-order mark if Excel needs one for non-ASCII text."""
     if encoding == "utf-8" and not text.isascii():
         encoding = "utf-8-sig"
-    return text.encode("utf-16" if "utf-16" in encoding else encoding)
+    return text.encode(encoding)
 
 
 def _find_header(lines: Sequence[str], needed: Sequence[str], names: Names) -> _Header:
@@ -334,7 +336,7 @@ def _complete_header(
             if rest and {*names(rest)} <= {"", *needed}:
                 for separator in separators:
                     if separator in first and has_needed(first, separator):
-                        return _Header(number, separator, outer)
+                        return _Header(number, separator, is_one_cell=True)
         for separator in separators:
             if has_needed(line, separator):
                 return _Header(number, separator)
@@ -356,27 +358,6 @@ def _likeliest_header(
 def _split(line: str, separator: str) -> list[str]:
     """Split one line into cells, tolerating unbalanced quotes."""
     return [cell_text(cell) for cell in next(csv.reader([line], delimiter=separator), [])]
-
-
-def _nested_rows(
-    path: Path, outer: Sequence[Row], separator: str, needed: Sequence[str], names: Names
-) -> Generator[Row]:
-    """Read a table with each whole CSV line in column A, and the user's entries in column B."""
-    (line, cells), *rows = outer
-    titles = _split(cells[0], separator)
-    yield Row(line, titles)
-    index = names(titles).index(needed[-1])
-    for line, (first, *beside) in (row for row in rows if row.cells):
-        cells = [*_split(first, separator), *[""] * len(titles)][: len(titles)]
-        typed = [*filter(None, map(cell_text, beside))]
-        if len({*typed, cells[index]} - {""}) > 1:
-            raise DatasetError(
-                f"{path} line {line}: found {cells[index] or typed[1]!r} and {typed[0]!r} for "
-                f"column {needed[-1]}; keep only one of them"
-            )
-        if typed:
-            cells[index] = typed[0]
-        yield Row(line, cells)
 
 
 def clean_cell(cell: str) -> str:

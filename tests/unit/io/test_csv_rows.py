@@ -1,6 +1,13 @@
 import pytest
 
-from pipelines.io.csv_rows import CsvRow, read_table, write_csv_rows
+from pipelines.io.csv_rows import (
+    CsvRow,
+    beginning_of,
+    has_columns,
+    open_sheet,
+    read_table,
+    write_csv_rows,
+)
 from pipelines.io.errors import DatasetError
 
 NEEDED = ("video", "label")
@@ -35,7 +42,7 @@ def test_a_written_table_is_read_back_with_the_separator_of_another_one(tmp_path
     assert values(tmp_path / "new.csv") == rows
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("separator", [",", ";", "\t", "|"])
 @pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
 def test_what_programs_save_is_read_and_written_so_again(tmp_path, encoding, separator, line_end):
@@ -62,14 +69,10 @@ def test_what_programs_save_is_read_and_written_so_again(tmp_path, encoding, sep
         'video;label;"size (w, h)"\na.avi;wave;1,5\n',
         "exported on 2024-01-05 14:00, 1 clip\nvideo;label\na.avi;wave\n",
         "```csv\nvideo,label\na.avi,wave\n```\n",
-        # Each line in one cell of a spreadsheet, and the label typed beside it.
-        "video,label,guess;\na.avi,,point;wave\n",
-        '"video,label,guess",\n"a.avi,,point",wave\n',
-        "video,guess,label;label\na.avi,point,wave;\n",
         "video\u00a0,\u200blabel\0\na.avi\0, wave\u200b\n",
     ],
 )
-def test_the_header_is_found_below_titles_and_within_cells(tmp_path, text):
+def test_the_header_is_found_below_titles(tmp_path, text):
     path = tmp_path / "x.csv"
     path.write_text(text, encoding="utf-8")
 
@@ -112,7 +115,6 @@ def test_names_stay_text_in_a_spreadsheet_and_are_read_back(tmp_path):
         (b'video,label\n"a,b\n', "CSV"),
         (b"PK\x03\x04rest of a workbook", "CSV UTF-8"),
         (b"video,label,label\na,b,c\n", "one column label"),
-        (b"video,label,guess;\na.avi,wave,;point\n", "line 2.*'wave' and 'point'"),
     ],
 )
 def test_malformed_tables_are_explained(tmp_path, content, message):
@@ -121,3 +123,25 @@ def test_malformed_tables_are_explained(tmp_path, content, message):
 
     with pytest.raises(DatasetError, match=message):
         read_table(path, ["video", "label"])
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        # Each line in one cell of a spreadsheet, and the label typed beside it.
+        (b"video,label,guess;\na.avi,,point;wave\n", "column A"),
+        (b'"video,label,guess",\n"a.avi,,point",wave\n', "column A"),
+        (b"video,guess,label;label\na.avi,point,wave;\n", "column A"),
+        # No byte-order mark.
+        ("video,label\na.avi,wave\n".encode("utf-16-le"), "UTF-8"),
+        ("video,label\na.avi,wave\n".encode("utf-16-be"), "UTF-8"),
+    ],
+)
+@pytest.mark.parametrize("read", [read_table, open_sheet])
+def test_a_table_that_would_be_misread_is_recognised_and_refused(tmp_path, content, message, read):
+    path = tmp_path / "x.csv"
+    path.write_bytes(content)
+
+    assert has_columns(beginning_of(path), NEEDED)
+    with pytest.raises(DatasetError, match=message):
+        read(path, NEEDED)

@@ -388,7 +388,7 @@ def test_a_table_gives_the_same_boxes_however_it_was_saved(tmp_path, monkeypatch
         [number, " weißes", *(f"{side:g}".replace(".", mark) for side in box.ravel())]
         for number, box in enumerate(boxes)
     ]
-    encoding = rng.choice(["utf-8", "utf-8-sig", "utf-16", "utf-16-le"])
+    encoding = rng.choice(["utf-8", "utf-8-sig", "utf-16"])
     with (tmp_path / "day.csv").open("w", encoding=encoding, newline="") as file:
         file.write(rng.choice(["", f"sep={separator}\n", "My boxes\n\n"]))
         ending = rng.choice(["\n", "\r\n", "\r"])

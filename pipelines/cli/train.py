@@ -217,9 +217,11 @@ def write_settings(
     launch.check_packages()
     import yaml
 
+    from pipelines.io.user_cache import ensure_cache
     from pipelines.runner.installation import check_commands
     from pipelines.runner.offline import check_student, offline_overrides
 
+    ensure_cache("snakemake", Path())  # so that weights are looked for where the run caches them
     name = plain_name(name or clips.resolve().name)
     built_in = yaml.safe_load((project_folder() / "workflow/datasets.yaml").read_bytes())
     # Legacy: earlier versions accepted the names that Windows reserves, such as "con".

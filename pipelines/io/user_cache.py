@@ -29,7 +29,10 @@ def is_writable(folder: Path) -> bool:
 
 
 def ensure_cache(program: str, working_folder: Path) -> None:
-    """Point XDG_CACHE_HOME to `FALLBACK` if a program's cache folder can't be written."""
+    """Point XDG_CACHE_HOME to `FALLBACK` if a program's cache folder can't be written.
+
+    Call it before importing huggingface_hub, which reads the variable once.
+    """
     usual = platformdirs.user_cache_path(program)
     if is_writable(usual):
         return

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.provenance import project_folder
-from pipelines.models.hub import BusyHubError, size_to_fetch
+from pipelines.models.hub import UnreachableHubError, size_to_fetch
 from pipelines.runner.installation import check_commands
 from pipelines.settings.config_file import default_layers
 from pipelines.settings.load import Settings, read_settings, without_warnings
@@ -68,19 +68,18 @@ def _offline_presets(layers: list[Section], targets: set[str], where: str) -> li
             continue
         try:
             size_to_fetch(encoder)
-        except BusyHubError as error:
-            raise PipelineError(
-                f"Can't download {encoder} now: {error}. Run the same command again later. To "
-                "train on motion features only, write in config.yaml: "
-                f'`presets: {{{preset}: {{looks: ""}}}}`'
-            ) from error
-        except OSError as error:
+        except UnreachableHubError as error:
             log.warning(
                 f"Can't download {encoder} ({error}).\nTraining on motion features only: "
                 f'presets.{preset}.looks is set to "" {where}. To add appearance features, go '
                 "online and run without that key, or set it to a folder with the encoder's files."
             )
             offline.append(preset)
+        except OSError as error:
+            raise PipelineError(
+                f"Can't download {encoder} now: {error}. To train on motion features only, write "
+                f'in config.yaml: `presets: {{{preset}: {{looks: ""}}}}`'
+            ) from error
     return offline
 
 

@@ -10,6 +10,7 @@ from pipelines.cli.label import label_here
 from pipelines.cli.train import write_settings
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import project_folder
+from pipelines.models.hub import UnreachableHubError
 from pipelines.runner import launch
 from pipelines.settings.load import read_settings
 
@@ -193,7 +194,7 @@ def test_clips_of_a_model_are_labelled_together(folders, monkeypatch, folder):
 @pytest.mark.slow
 def test_offline_training_turns_off_appearance_features_in_the_settings(folders, monkeypatch):
     def unreachable(encoder):
-        raise OSError("no network")
+        raise UnreachableHubError("no network")
 
     folders("clips")
     write_settings(Path("clips"), None, None)

@@ -3,7 +3,9 @@ import os
 import sys
 from pathlib import Path
 
+import platformdirs
 import pytest
+from snakemake.sourcecache import SourceCache
 
 from pipelines.io.errors import MachineError
 from pipelines.io.user_cache import FALLBACK, ensure_cache
@@ -22,6 +24,17 @@ def test_only_an_unwritable_cache_is_replaced_and_its_weights_stay_in_use(tmp_pa
     ensure_cache("blocked", tmp_path)
     assert os.environ["XDG_CACHE_HOME"] == str(tmp_path / FALLBACK)
     assert os.environ["HF_HOME"] == str(tmp_path / ".cache/huggingface")
+
+
+def test_snakemake_needs_the_fallback_if_the_home_folder_cannot_be_written(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "environ", {"HOME": str(tmp_path / "file")})
+    (tmp_path / "file").touch()
+    with pytest.raises(NotADirectoryError):
+        SourceCache(platformdirs.user_cache_path("snakemake"))
+
+    ensure_cache("snakemake", tmp_path)
+
+    assert SourceCache(platformdirs.user_cache_path("snakemake")).cache_path.is_dir()
 
 
 def test_without_any_writable_folder_the_error_names_the_variable(tmp_path, monkeypatch):

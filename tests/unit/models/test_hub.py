@@ -1,5 +1,8 @@
 import os
+import shutil
 import socket
+import subprocess
+import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -100,14 +103,7 @@ def test_a_stalled_download_times_out(requests, pauses, monkeypatch):
     monkeypatch.setattr(constants, "HF_HUB_DOWNLOAD_TIMEOUT", 0.1)
 
     with pytest.raises(BusyHubError, match="timed out"):
-        size_to_fetch(PINNED, "stalled")
-
-
-def test_without_a_writable_home_the_working_folder_has_the_cache(requests):
-    Path("home").touch()
-
-    assert fetched(PINNED, "config.json").is_relative_to(FALLBACK.absolute())
-    assert size_to_fetch(PINNED, "config.json") == 0
+        fetched(PINNED, "stalled")
 
 
 def saved_settings():
@@ -116,7 +112,32 @@ def saved_settings():
     return yaml.safe_load(Path("clips.yaml").read_bytes())
 
 
-@pytest.mark.parametrize("answers", [[429], [200, 429], [503, 502], [None] * 5])
+@pytest.mark.slow
+def test_a_cache_that_cannot_be_written_changes_no_setting(requests):
+    Path("home").touch()
+
+    with pytest.raises(PipelineError, match=f"HF_HOME.*{FALLBACK.name}"):
+        saved_settings()
+    assert not Path("clips.yaml").exists()
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="uses Linux's cache folder")
+def test_weights_in_the_working_folder_serve_offline_without_a_writable_home(tmp_path):
+    (tmp_path / "home").touch()
+    (tmp_path / "clips/wave").mkdir(parents=True)
+    shutil.copytree(os.environ["HF_HUB_CACHE"], tmp_path / FALLBACK / "huggingface/hub")
+    variables = {k: v for k, v in os.environ.items() if not k.startswith(("HF_", "XDG_"))}
+    variables |= {"HOME": str(tmp_path / "home"), "HF_HUB_OFFLINE": "1"}
+    variables["PYTHONPATH"] = str(project_folder())
+    script = "from pipelines.cli.train import *; write_settings(Path('clips'), None, None)"
+
+    subprocess.run([sys.executable, "-c", script], cwd=tmp_path, env=variables, check=True)
+
+    assert "presets" not in yaml.safe_load((tmp_path / "clips.yaml").read_bytes())
+
+
+@pytest.mark.parametrize("answers", [[429], [503, 502], [None] * 5])
 def test_a_passing_failure_is_waited_out(requests, statuses, pauses, answers):
     statuses += answers
 

@@ -3,6 +3,7 @@ from pathlib import Path
 
 import pytest
 
+from pipelines.models.hub import UnreachableHubError
 from pipelines.runner.configuration import split_overrides
 from pipelines.runner.offline import offline_entries
 from pipelines.settings.overrides import combined, parse_entry
@@ -13,7 +14,7 @@ DATASET = "datasets: {clips: {root: clips}}"
 @pytest.fixture(autouse=True)
 def offline_project(tmp_path, monkeypatch):
     def unreachable(encoder):
-        raise OSError(f"no route to {encoder}")
+        raise UnreachableHubError(f"no route to {encoder}")
 
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("pipelines.runner.offline.size_to_fetch", unreachable)

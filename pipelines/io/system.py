@@ -22,51 +22,40 @@ from pathlib import Path
 from typing import IO, Any, NoReturn, TypeVar
 
 if sys.platform == "win32":
-    import msvcrt
     import winreg
 else:
     import fcntl
     import resource
 
 IS_WINDOWS = sys.platform == "win32"
+_POLL_SECONDS = 0.05
 Result = TypeVar("Result")
 
 # Locks. They are released when their file is closed or their process ends, also after `kill -9`.
 
-# Windows denies access to locked bytes, so the lock is on one far beyond the end of the file.
-_LOCKED_BYTE = 2**31 - 2
-_POLL_SECONDS = 0.05
 
-
-def lock(file: IO[Any] | int, wait: bool = False, is_shared: bool = False) -> None:
-    """Lock an open file. Windows has no shared locks; only cluster jobs use them.
+def lock(file: IO[Any] | int, wait: bool = False) -> None:
+    """Lock an open file. On Windows, others can then not read its first byte.
 
     Raises:
         BlockingIOError: If another handle has the lock, unless `wait` is set.
         OSError: On network drives without locks.
     """
-    descriptor = file if isinstance(file, int) else file.fileno()
-    if sys.platform == "win32":
-        position = os.lseek(descriptor, 0, os.SEEK_CUR)
-        os.lseek(descriptor, _LOCKED_BYTE, os.SEEK_SET)
-        try:
-            while True:
-                with suppress(PermissionError):
-                    msvcrt.locking(descriptor, msvcrt.LK_NBLCK, 1)
-                    return
-                if not wait:
-                    raise BlockingIOError
-                time.sleep(_POLL_SECONDS)
-        finally:
-            os.lseek(descriptor, position, os.SEEK_SET)
-    else:
-        mode = fcntl.LOCK_SH if is_shared else fcntl.LOCK_EX
-        fcntl.flock(descriptor, mode if wait else mode | fcntl.LOCK_NB)
+    from filelock import lock_descriptor  # slow to load
+
+    if not lock_descriptor(file if isinstance(file, int) else file.fileno(), blocking=wait):
+        raise BlockingIOError
+
+
+def lock_shared(file: IO[Any]) -> None:
+    """Wait for a shared lock, which `lock_descriptor` lacks. Only cluster jobs use one."""
+    if sys.platform != "win32":
+        fcntl.flock(file, fcntl.LOCK_SH)
 
 
 @contextmanager
 def locked_folder(folder: Path) -> Iterator[None]:
-    """Wait for the lock of a folder and hold it, without leaving a file there."""
+    """Wait for the lock of a folder and hold it. A `FileLock` would leave a file among the data."""
     if IS_WINDOWS:
         # Folders can't be locked. A file in the temporary folder excludes this user's processes.
         name = hashlib.sha256(os.fsencode(folder.resolve())).hexdigest()[:16]

@@ -22,7 +22,7 @@ from pipelines.io import memory_budget
 from pipelines.io.atomic import open_to_append, remove_partial_files
 from pipelines.io.errors import MachineError, PipelineError
 from pipelines.io.provenance import is_installed
-from pipelines.io.system import kill_command, lock
+from pipelines.io.system import kill_command, lock, lock_shared
 from pipelines.io.threads import num_processors
 from pipelines.plan.stage import SETTINGS_FOLDER
 from pipelines.settings.load import Settings
@@ -138,18 +138,22 @@ def take_turn(path: Path) -> Iterator[None]:
             try:
                 lock(handle)
             except BlockingIOError:
-                handle.seek(0)
-                log.warning(f"This command waits for another one: {handle.read()}")
+                log.warning(f"This command waits for another one: {_holder(handle)}")
                 lock(handle, wait=True)
         os.set_inheritable(handle.fileno(), True)
         _name_holder(handle)
         yield
 
 
+def _holder(handle: IO[str]) -> str:
+    handle.seek(1)  # The first byte, a space, is the locked one.
+    return handle.read()
+
+
 def _name_holder(handle: IO[str]) -> None:
     handle.truncate(0)
     handle.write(
-        f"process {os.getpid()} on {platform.node()}, since {time.strftime('%H:%M on %d %B')}. "
+        f" process {os.getpid()} on {platform.node()}, since {time.strftime('%H:%M on %d %B')}. "
         f"Wait for it, or stop it there with: {kill_command(os.getpid())}"
     )
     handle.flush()
@@ -159,8 +163,7 @@ def _lock_out_others(run: IO[str], jobs: IO[str]) -> None:
     try:
         lock(run)
     except BlockingIOError as error:
-        run.seek(0)
-        raise PipelineError(f"another run is active in this folder: {run.read()}") from error
+        raise PipelineError(f"another run is active in this folder: {_holder(run)}") from error
     try:
         lock(jobs)
     except BlockingIOError as error:
@@ -191,7 +194,7 @@ def hold_for_job() -> IO[str]:
     """Hold the shared job lock until the returned handle is closed."""
     handle = _opened(JOBS)
     with suppress(OSError):
-        lock(handle, wait=True, is_shared=True)
+        lock_shared(handle)
     return handle
 
 

@@ -29,13 +29,27 @@ def test_a_lock_excludes_others_but_not_readers(tmp_path):
     path = tmp_path / "run.lock"
     with path.open("a+") as first, path.open("a+") as second:
         system.lock(first)
-        first.write("holder")
+        first.write(" holder")
         first.flush()
         with pytest.raises(BlockingIOError):
             system.lock(second)
-        assert path.read_text() == "holder"
+        second.seek(1)
+        assert second.read() == "holder"
         first.close()
         system.lock(second, wait=True)
+
+
+@pytest.mark.skipif(system.IS_WINDOWS, reason="Windows runs no cluster jobs")
+def test_cluster_jobs_share_a_lock_that_excludes_a_run(tmp_path):
+    path = tmp_path / "jobs.lock"
+    with path.open("a+") as first, path.open("a+") as second, path.open("a+") as run:
+        system.lock_shared(first)
+        system.lock_shared(second)
+        first.close()
+        with pytest.raises(BlockingIOError):
+            system.lock(run)
+        second.close()
+        system.lock(run)
 
 
 def test_a_folder_lock_waits_and_leaves_no_file(tmp_path):

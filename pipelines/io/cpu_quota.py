@@ -1,4 +1,7 @@
-"""The CPU time that control groups allow this process, as in a container that shows all cores."""
+"""The CPU time that control groups allow this process, as in a container that shows all cores.
+
+`joblib.cpu_count` reads only the root group, so it misses systemd's `CPUQuota`, as on a login node.
+"""
 
 import math
 import re

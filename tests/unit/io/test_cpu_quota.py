@@ -6,6 +6,7 @@ import pytest
 from pipelines.io import cpu_quota, threads
 
 V1 = "5:memory:/other\n4:cpu,cpuacct:/{}\n3:cpuset:/other\n0::/\n"
+USER = "user.slice/user-1000.slice"
 PERIOD = {"cpu/cpu.cfs_period_us": "100000\n"}
 
 
@@ -20,6 +21,8 @@ PERIOD = {"cpu/cpu.cfs_period_us": "100000\n"}
         # Without a cgroup namespace, the limit is that of the own group or of a parent.
         ("0::/pod/box\n", {"pod/cpu.max": "400000 100000", "pod/box/cpu.max": "max 100000"}, 4),
         ("0::/pod/box\n", {"pod/other/cpu.max": "100000 100000"}, None),
+        # systemd limits a user of a login node. joblib reads only the root's cpu.max, so misses it.
+        (f"0::/{USER}/session-3.scope\n", {f"{USER}/cpu.max": "400000 100000"}, 4),
         (V1.format("docker/a1"), PERIOD | {"cpu/cpu.cfs_quota_us": "1600000\n"}, 16),
         (V1.format(""), PERIOD | {"cpu/cpu.cfs_quota_us": "-1\n"}, None),
         (V1.format("a"), {"cpu/a/cpu.cfs_quota_us": "1000", "cpu/a/cpu.cfs_period_us": "500"}, 2),

@@ -15,7 +15,7 @@ from pipelines.runner.machine import (
 
 # This program says "held" once it has the lock, then keeps it until it is killed.
 HOLDER = (
-    "import sys; from pipelines.plan import machine as run_lock; "
+    "import sys; from pipelines.runner import machine as run_lock; "
     "handle = getattr(run_lock, sys.argv[1])(); print('held', flush=True); sys.stdin.read()"
 )
 

@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext, suppress
 from pathlib import Path
 
+from pipelines.data import catalog
 from pipelines.data.download_sources import (
     FINISHED,
     STATE,
@@ -25,7 +26,7 @@ from pipelines.data.download_sources import (
 )
 from pipelines.io import archives
 from pipelines.io.atomic import write_text
-from pipelines.io.errors import ConfigError, MachineError, PipelineError
+from pipelines.io.errors import ConfigError, DatasetError, MachineError, PipelineError
 from pipelines.io.fetching import (
     DownloadError,
     UnreachableError,
@@ -56,6 +57,9 @@ def download(
     if (root / STATE / FINISHED).exists() and not unfinished_marker(root) and not source.is_part:
         log.info(f"Nothing to download. To restore deleted files, empty the {STATE} folders.")
         return
+    if not (root / STATE).is_dir() and not source.archive_lists and _is_complete(source, root):
+        log.info(f"Nothing to download: {root} has the dataset.")
+        return
     try:
         files = [*source.files]
         for urls in source.archive_lists:
@@ -73,6 +77,16 @@ def download(
         write_text(root / STATE / FINISHED, "")
         for folder in {"", *(urls.folder for urls in source.archive_lists)}:
             (root / folder / STATE / UNFINISHED).unlink(missing_ok=True)
+
+
+def _is_complete(source: Source, root: Path) -> bool:
+    """Return whether a user's copy has all annotated videos, which none of Kinetics has."""
+    adapter, options = catalog.options_of("", {"adapter": source.adapter, "root": str(root)})
+    try:
+        listing = adapter.list_videos(root, options)
+    except (DatasetError, FileNotFoundError):
+        return False
+    return bool(listing.videos) and not any(problem.is_harmful for problem in listing.problems)
 
 
 def _check_no_other_copy(files: Sequence[RemoteFile], root: Path) -> None:
@@ -93,8 +107,8 @@ def _check_no_other_copy(files: Sequence[RemoteFile], root: Path) -> None:
     if others:
         urls = " ".join(file.url for file in files if not file.has_videos)
         raise ConfigError(
-            f"nothing was downloaded: expected no other copy of the dataset, found {others[0]}. "
-            "A copy that you unpack yourself needs no download"
+            f"nothing was downloaded: found {others[0]} of another copy, which may be "
+            "incomplete. A copy that you unpack yourself needs no download"
             + (f"; if it lacks annotations, they are at {urls}" if urls else "")
             + ". To download the publisher's files, choose another --root; to add them here, "
             f"create the folder {root / STATE}"

@@ -352,6 +352,16 @@ def test_another_copy_is_left_as_it_is_unless_the_user_asks(ucf101, kinetics, na
     assert (root / path).read_bytes() == CONTENT
 
 
+def test_a_complete_copy_needs_no_download(ucf101):
+    motion("ucf101")
+    shutil.rmtree("data/ucf101/.downloads")
+    ucf101.requests.clear()
+
+    motion("ucf101")
+
+    assert not ucf101.requests
+
+
 def test_a_finished_dataset_needs_no_server_and_no_record_of_its_archives(server):
     bring("data/hmdb51", {"hmdb51.zip": b"a", "run/a.avi": b"a", ".downloads/finished": b""})
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import msgspec
 
 from pipelines.io.atomic import write_bytes
-from pipelines.labs.web_pages.findings import percent
+from pipelines.reports.clips import percent
 
 
 class Score(msgspec.Struct, frozen=True):

@@ -133,7 +133,7 @@ def test_clips_that_are_gone_from_a_generated_table_stay_so(root):
 
 
 def test_drives_of_windows_are_found_from_linux_within_it(root, monkeypatch):
-    monkeypatch.setattr("pipelines.io.video_files.WINDOWS_DRIVES", str(root.absolute()))
+    monkeypatch.setattr("pipelines.video.video_files.WINDOWS_DRIVES", str(root.absolute()))
     add(root, "d/films/3.mp4")
 
     assert WINDOWS_DRIVES == "/mnt"

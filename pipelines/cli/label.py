@@ -196,7 +196,7 @@ def _annotate(path: Path, options: "CsvOptions", is_blind: bool) -> NoReturn:
 
     table = table_path(Path(options.root), options)
     sidecar = read_sidecar(table) if table.is_file() else None
-    # Legacy (0.8): detections in a folder's own table were corrected in place.
+    # Training counts a table of an unknown search as annotations, which a review would displace.
     if sidecar and (sidecar.search or table.name != USUAL_TABLE):
         _review(table, (), is_blind, within=path)
     playlist = open_annotations(path, options)

@@ -6,11 +6,16 @@ plain dictionaries and arrays, and is never edited after its release.
 """
 
 from collections.abc import Callable, Sequence
-from typing import TypeVar
+from typing import Any, TypeVar
+
+import msgspec
 
 from pipelines.io.errors import PipelineError
 
 Content = TypeVar("Content")
+Json = dict[str, Any]
+# What decoding, migrating and converting a damaged JSON file raise.
+MALFORMED = (ValueError, msgspec.DecodeError)
 
 
 class NewerFormatError(PipelineError):
@@ -37,3 +42,18 @@ def migrate(
     for migration in migrations[stored_format:]:
         content = migration(content)
     return content
+
+
+def migrate_json(
+    path: object, stored: object, migrations: Sequence[Callable[..., Json]], *context: object
+) -> Json:
+    """Migrate a JSON object with the key `format`; each migration also gets the `context`."""
+    content = msgspec.convert(stored, Json)
+    stored_format = msgspec.convert(content.get("format", 0), int)
+    check_format(path, stored_format, len(migrations))
+    try:
+        for migration in migrations[stored_format:]:
+            content = migration(content, *context)
+    except (AttributeError, KeyError, TypeError) as error:
+        raise ValueError(f"expected format {stored_format}, found {error!r}") from error
+    return content | {"format": len(migrations)}

@@ -119,7 +119,7 @@ def read_project(file: EventFile) -> Annotations:
     }
     return _without_renamed(path, annotations)._replace(
         skipped={**skipped, **read_skipped(description)},
-        search=decode_search(str(project.get(SEARCH_KEY))),
+        search=decode_search(path, str(project.get(SEARCH_KEY)), annotations.videos),
     )
 
 

@@ -16,7 +16,7 @@ class Names(NamedTuple):
     """The classes of a search, or the subjects of one of its recordings."""
 
     searched: Collection[str]
-    detected: Collection[str] | None  # those that had events; legacy (0.5): unknown
+    detected: Collection[str]  # those that had events
     used: Collection[str]  # the names in the events now
 
     @property
@@ -29,7 +29,7 @@ class Names(NamedTuple):
 
     @property
     def gone(self) -> list[str]:
-        return without_names(self.detected or (), self.used)
+        return without_names(self.detected, self.used)
 
 
 def without_names(names: Iterable[str], others: Iterable[str]) -> list[str]:
@@ -52,9 +52,6 @@ def current_classes(names: Names) -> tuple[list[str], list[str]]:
     if names.new and names.gone:
         remark = f"{listed(names.gone)} counts as renamed to {listed(names.new)}, and gets no rows"
         return without_names(names.searched, names.gone), [remark]
-    if names.new and names.unused and names.detected is None:
-        remark = f"if {listed(names.unused)} was renamed to {listed(names.new)}, ignore its zeros"
-        return [*names.searched], [remark]
     remark = f"all events of {listed(names.gone, 5)} were removed, which gives rows of zeros"
     return [*names.searched], [remark] if names.gone else []
 
@@ -95,7 +92,7 @@ def _report_edited_subjects(
 
 
 def _subjects_of(names: Names) -> list[str]:
-    renamed = names.unused if names.detected is None else names.gone
+    renamed = names.gone
     if not any(names.new):
         renamed = []
     elif len(names.used) >= len(names.searched) and (renamed or len(names.new) == len(names.used)):

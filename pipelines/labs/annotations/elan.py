@@ -77,9 +77,9 @@ def _read(file: EventFile) -> Annotations:
         )
         tiers.append(tier)
     skipped = read_skipped(document.findtext(f"HEADER/PROPERTY[@NAME='{_SKIPPED}']", ""))
-    search = decode_search(document.findtext(f"HEADER/PROPERTY[@NAME='{SEARCH_KEY}']", ""))
+    record = document.findtext(f"HEADER/PROPERTY[@NAME='{SEARCH_KEY}']", "")
     reading = read_alone(path, Document(videos, split_joined_names(tiers)))
-    return reading._replace(skipped=skipped, search=search)
+    return reading._replace(skipped=skipped, search=decode_search(path, record, reading.videos))
 
 
 class _Steps(StudySteps):

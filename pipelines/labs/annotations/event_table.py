@@ -112,9 +112,7 @@ def _read(file: EventFile) -> Annotations:
             f"{observed_path(path)} is missing, so recordings, animals and classes without "
             f"events are unknown. Give that name to the sidecar that {origin}"
         )
-    reading = with_observed(
-        path, Annotations(observations, remarks), "probability" in table.columns
-    )
+    reading = with_observed(path, Annotations(observations, remarks))
     if is_review:
         return limit_added_classes(path, table, reading)
     return reading

@@ -128,7 +128,7 @@ class Observation(NamedTuple):
     presumed_subjects: frozenset[str] = frozenset()  # those of the scheme that were likely present
     details: object = None  # what only the format's `StudySteps` read; its module has the type
     variables: Variables = NO_VARIABLES
-    search: SearchRecord | None = None  # if `motion find` wrote it, after release 0.8
+    search: SearchRecord | None = None  # if `motion find` wrote it
     is_unedited: bool = False  # whether the events are known to be exactly those of that search
     review: Review | None = None
     has_guessed_subjects: bool = False  # whether `subjects` come from the option `zeros`

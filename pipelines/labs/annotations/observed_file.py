@@ -25,6 +25,8 @@ from pipelines.labs.annotations.search_record import SearchRecord
 from pipelines.labs.annotations.sheets import EventFile
 from pipelines.labs.annotations.skipped import Skipped, animal_in
 from pipelines.labs.annotations.timed_events import NOTHING, Event
+from pipelines.upgrade.formats import MALFORMED, migrate_json
+from pipelines.upgrade.reviews import SIDECAR_MIGRATIONS, Tables
 from pipelines.video.video_names import matching_names
 
 SIGNATURE = b'{"states": '  # the start of each sidecar
@@ -37,11 +39,11 @@ Miss = tuple[float, float, str, float, str]
 class SidecarRecording(msgspec.Struct, omit_defaults=True):
     subjects: tuple[str, ...]
     seconds: float
+    with_events: list[str]  # subjects
     events: Sequence[Event] = ()
-    with_events: list[str] | None = None  # subjects; legacy (0.5): not stored
     gaps: Sequence[Span] = ()  # time without frames
     misses: Sequence[Miss] = ()
-    digest: str = ""  # of its file; legacy (0.9): not stored
+    digest: str = ""  # of its file, if known
     # Only in a review: the detections that it was given, and a checksum of their search.
     proposed: list[Event] | None = None
     search_digest: str = ""
@@ -53,12 +55,13 @@ class Sidecar(msgspec.Struct, omit_defaults=True):
     states: list[str]
     points: list[str]
     recordings: dict[str, SidecarRecording]
+    with_events: dict[str, list[str]]  # the columns video and label -> their values before any edit
     # Checksum of a FERAL export. The events stored here replace that file's only while it matches.
     sha256: str = ""
     skipped: dict[str, str] = {}  # recording -> why it could not be searched
-    # The columns video and label -> their values before any edit. Legacy (0.5): only in DataFrames.
-    with_events: dict[str, list[str]] = {}
-    search: SearchRecord | None = None  # legacy (0.8): not stored
+    search: SearchRecord | None = None
+    # Whether a class that a reviewer adds outside the marks counts in the whole recording.
+    counts_unmarked: bool = False
     # Only in a review. The paths are relative to its folder.
     source: str = ""  # its search, unless it is named after that
     is_named: bool = False  # whether it began with --table, as a second person's does
@@ -70,7 +73,8 @@ class Sidecar(msgspec.Struct, omit_defaults=True):
         return {event.label for part in self.recordings.values() for event in part.proposed or ()}
 
     def encode(self) -> bytes:
-        return f"{json.dumps(msgspec.to_builtins(self))}\n".encode()
+        content = msgspec.to_builtins(self) | {"format": len(SIDECAR_MIGRATIONS)}
+        return f"{json.dumps(content)}\n".encode()
 
 
 def is_model_labelled(file: EventFile) -> bool:
@@ -105,70 +109,76 @@ def describe_observed(
             one.video: SidecarRecording(
                 one.subjects,
                 one.seconds,
-                one.events if feral_digest else (),
                 sorted(one.coded_subjects),
+                one.events if feral_digest else (),
                 tuple(without([(0.0, one.seconds)], one.intervals)),
                 (misses or {}).get(one.video, ()),
                 digest_recording(Path(one.video)),
             )
             for one in observations
         },
-        feral_digest,
-        dict(skipped),
         {
             "video": [one.video for one in observations if one.events],
             "label": sorted({event.label for one in observations for event in one.events}),
         },
+        feral_digest,
+        dict(skipped),
         observations[0].search,
     )
     return content.encode()
 
 
-def read_sidecar(path: Path) -> Sidecar | None:
+def _decode_sidecar(origin: object, stored: object, tables: Tables) -> Sidecar:
+    return msgspec.convert(migrate_json(origin, stored, SIDECAR_MIGRATIONS, tables), Sidecar)
+
+
+def read_sidecar(path: Path, tables: Tables | None = None) -> Sidecar | None:
+    """Return a table's sidecar. To change or save it, read it through `SearchTable`."""
     try:
-        return msgspec.convert(json.loads(observed_path(path).read_bytes()), Sidecar)
+        stored = json.loads(observed_path(path).read_bytes())
+        return _decode_sidecar(observed_path(path), stored, tables or Tables())
     except FileNotFoundError:
         return None
-    except ValueError as error:
+    except MALFORMED as error:
         raise DatasetError(
             f"{observed_path(path)} is damaged ({error}); restore it, or search again"
         ) from error
 
 
+def read_intact_sidecar(path: Path) -> Sidecar | None:
+    with suppress(DatasetError):  # The table's reader reports a damaged sidecar.
+        return read_sidecar(path)
+    return None
+
+
 def read_digests(path: Path) -> dict[str, str]:
     """Return the checksums that a table's sidecar has of its recordings, by their names."""
-    with suppress(DatasetError):  # The table's reader reports a damaged sidecar.
-        if sidecar := read_sidecar(path):
-            return {name: part.digest for name, part in sidecar.recordings.items() if part.digest}
-    return {}
+    recordings = sidecar.recordings if (sidecar := read_intact_sidecar(path)) else {}
+    return {name: part.digest for name, part in recordings.items() if part.digest}
 
 
-def with_observed(path: Path, annotations: Annotations, is_detected: bool = True) -> Annotations:
+def with_observed(path: Path, annotations: Annotations) -> Annotations:
     """Complete a file's records from its sidecar, if that exists; see `completed`."""
     if not (sidecar := observed_path(path)).is_file():
         return annotations
     try:
         metadata = json.loads(sidecar.read_bytes())
-    except ValueError as error:
+    except MALFORMED as error:
         return _ignoring(str(sidecar), annotations, error)
-    return completed(path, annotations, metadata, str(sidecar), is_detected)
+    return completed(path, annotations, metadata, str(sidecar))
 
 
-def completed(
-    path: Path, annotations: Annotations, metadata: object, origin: str, is_detected: bool = True
-) -> Annotations:
+def completed(path: Path, annotations: Annotations, metadata: object, origin: str) -> Annotations:
     """Add what was observed without events, unless the metadata describe another search.
 
-    `origin` names the metadata in warnings. `is_detected` is False for a table that no longer looks
-    like the output of `motion find`.
+    `origin` names the metadata in warnings.
     """
-    try:
-        content = msgspec.convert(metadata, Sidecar)
-    except ValueError as error:
-        return _ignoring(origin, annotations, error)
-    if not is_detected and not content.with_events:  # Legacy (0.5): edits can't be recognised.
-        return _ignoring(origin, annotations, f"{path.name} has no column probability")
     observations = annotations.observations
+    tables = Tables({one.video: one.events for one in observations})
+    try:
+        content = _decode_sidecar(origin, metadata, tables)
+    except MALFORMED as error:
+        return _ignoring(origin, annotations, error)
     active = {animal_in(one.video, event.subject) for one in observations for event in one.events}
     skipped = {name: why for name, why in content.skipped.items() if name not in active}
     annotations = annotations._replace(skipped=skipped)
@@ -221,7 +231,7 @@ def _reconciled(path: Path, annotations: Annotations, content: Sidecar) -> Annot
             elif event.subject and event.end == math.inf:
                 stated[video].add(event.subject)
     labels, searched = {event.label for event in events}, [*content.states, *content.points]
-    class_names = Names(searched, content.with_events.get("label"), labels)
+    class_names = Names(searched, content.with_events.get("label", ()), labels)
     classes, on_classes = current_classes(class_names)
     subjects, on_subjects = current_subjects(
         {

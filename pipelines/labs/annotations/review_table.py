@@ -37,9 +37,8 @@ from pipelines.labs.annotations.observation import (
     Review,
 )
 from pipelines.labs.annotations.observed_file import (
-    Sidecar,
     observed_path,
-    read_digests,
+    read_intact_sidecar,
     read_sidecar,
 )
 from pipelines.labs.annotations.timed_events import NOTHING, Event
@@ -63,8 +62,8 @@ def is_review_table(path: Path, table: Table) -> bool:
     )
 
 
-def search_path(review: Path, sidecar: Sidecar) -> Path:
-    return review.parent / (sidecar.source or review.name.replace(_ENDING, ".csv"))
+def search_path(review: Path, source: str) -> Path:
+    return review.parent / (source or review.name.replace(_ENDING, ".csv"))
 
 
 def encode_classes(classes: Iterable[str]) -> str:
@@ -112,8 +111,7 @@ def read_review(path: Path, observation: Observation, rows: Sequence[CsvRow]) ->
 def limit_added_classes(path: Path, table: Table, reading: Annotations) -> Annotations:
     """Restrict the classes that the model doesn't know to the marks that list them."""
     added, former = _find_edited_classes(path, table, reading.observations)
-    # Legacy (0.9): its reviews count all events, and its searches have no checksums.
-    is_legacy = observed_path(path).exists() and not read_digests(path)
+    counts_unmarked = (sidecar := read_intact_sidecar(path)) and sidecar.counts_unmarked
     observations, remarks = [], [*reading.remarks]
     doubtful: dict[str, list[str]] = {label: [] for label in sorted(added)}
     for observation in reading.observations:
@@ -124,7 +122,7 @@ def limit_added_classes(path: Path, table: Table, reading: Annotations) -> Annot
         for label, videos in doubtful.items():
             of_label = [event for event in events if class_key(event.label) == class_key(label)]
             time = review.time(label)
-            if is_legacy and time == review.intervals and _list_outside(of_label, time):
+            if counts_unmarked and time == review.intervals and _list_outside(of_label, time):
                 time = [ALWAYS]
                 remarks.append(
                     f"{path}: {label} counts in all of {video}. The model doesn't know this "

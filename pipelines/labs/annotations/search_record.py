@@ -1,6 +1,7 @@
 """What an output of `motion find` records about its search, for later budgets and comparisons."""
 
-from collections.abc import Iterable, Mapping, Sequence
+import json
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Literal, NamedTuple
 
@@ -9,6 +10,8 @@ import msgspec
 from pipelines.io.file_identity import digest_of
 from pipelines.labs.annotations.bouts import NO_CRITERION, BoutCriterion
 from pipelines.labs.annotations.timed_events import Event
+from pipelines.upgrade.formats import MALFORMED, migrate_json
+from pipelines.upgrade.reviews import RECORD_MIGRATIONS
 
 # The record's key in a BORIS project, and its property in ELAN.
 SEARCH_KEY = "motion_find"
@@ -23,7 +26,7 @@ class Validity(NamedTuple):
     verdict: Verdict
     bias_percent: float | None
     icc: float | None
-    n_independent: int = 0  # recordings or groups; legacy (0.9): not stored
+    n_independent: int  # recordings or groups; 0 if unknown
 
 
 class SearchRecord(msgspec.Struct, frozen=True):
@@ -35,7 +38,7 @@ class SearchRecord(msgspec.Struct, frozen=True):
     # The searched recordings that the model was trained on, each with the digest of its file.
     training_recordings: Mapping[str, str] = {}
     event_digests: Sequence[str] = ()  # `digest_events` of each recording, to recognise edits
-    # The recordings that each of `notes` concerns. Legacy (0.11): not stored.
+    # The recordings that each of `notes` concerns.
     recordings_by_note: Mapping[str, Sequence[str]] = {}
 
     @property
@@ -44,14 +47,16 @@ class SearchRecord(msgspec.Struct, frozen=True):
         return f"{self.model} {self.sensitivity:g} {self.criterion.describe()}".strip()
 
     def encode(self) -> str:
-        return msgspec.json.encode(self).decode()
+        content = msgspec.to_builtins(self) | {"format": len(RECORD_MIGRATIONS)}
+        return msgspec.json.encode(content).decode()
 
 
-def decode_search(text: str) -> SearchRecord | None:
+def decode_search(path: Path, text: str, videos: Collection[str]) -> SearchRecord | None:
     """Return None for a missing or damaged record; the totals then count as not validated."""
     try:
-        return msgspec.json.decode(text, type=SearchRecord)
-    except msgspec.DecodeError:
+        content = migrate_json(path, json.loads(text), RECORD_MIGRATIONS, videos)
+        return msgspec.convert(content, SearchRecord)
+    except MALFORMED:
         return None
 
 

@@ -13,7 +13,7 @@ from pipelines.io.file_identity import file_key
 from pipelines.io.unfinished import Unfinished
 from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.labs.annotations.bouts import NO_CRITERION
-from pipelines.labs.annotations.observed_file import SIGNATURE, observed_path
+from pipelines.labs.annotations.observed_file import SIGNATURE, observed_path, read_intact_sidecar
 from pipelines.labs.annotations.timed_events import NOTHING
 from pipelines.labs.api.arguments import (
     Paths,
@@ -213,6 +213,7 @@ def _check_outputs(out: Path, paths: dict[str, Path], search: str) -> None:
         return
     check_free(paths, search)
     check_replaceable(observed_path(out), SIGNATURE)
+    read_intact_sidecar(out)  # refuses a newer format
     check_budget_files(budget_beside(out))
 
 

@@ -106,12 +106,12 @@ class FollowedTable:
         self, root: Path, path: Path, pools: Sequence[Path] = (), *, may_write: bool = False
     ) -> None:
         self._root, self._path = root, path
+        self._index = known_clips.read_index(root, path)  # It has the format of the record too.
         self.table = self._stored_table = read_annotations(root, path) if path.exists() else None
         self.record = read_record(root, path)
         self.messages: list[str] = []
         self.has_changes = self.has_backup = False
         self._unclear_renames: list[str] = []
-        self._index = known_clips.read_index(root, path)
         self._known = self._index.clips if self.table or self.record.rows else {}
         pending = self._index.pending
         if pending and pending.table_digest == (self.table.form.digest if self.table else ""):
@@ -194,7 +194,7 @@ class FollowedTable:
         paths = dict.fromkeys([*self._known, *self._rows, *self.record.rows])
         self._implied = self._read_folders(paths) if paths else {}
         self._contents = known_clips.read_contents(self._root, paths | self._implied, self._index)
-        # Legacy (0.11): a clip without a digest can still be followed to another extension.
+        # The index may have been deleted; a clip can still be followed to another extension.
         missing = [path for path in self.record.rows if path not in self._contents]
         known = {path: KnownClip() for path in missing if not self.record.rows[path][GONE]}
         known |= self._known

@@ -15,6 +15,8 @@ from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError, raise_machine_error
 from pipelines.io.file_identity import digest_of, sampled_digest, state_and_inode
 from pipelines.labs.datasets.split_record import SplitRecord
+from pipelines.upgrade.clip_index import MIGRATIONS
+from pipelines.upgrade.formats import MALFORMED, migrate_json
 from pipelines.video.frame_folders import fingerprint
 
 # Hashing a larger pool of unlabelled clips would delay the start of a run.
@@ -76,8 +78,9 @@ def read_index(root: Path, table: Path) -> ClipIndex:
     if not (path := index_path(root, table)).exists():
         return ClipIndex()
     try:
-        return msgspec.json.decode(path.read_bytes(), type=ClipIndex)
-    except (msgspec.DecodeError, UnicodeError) as error:
+        stored = msgspec.json.decode(path.read_bytes())
+        return msgspec.convert(migrate_json(path, stored, MIGRATIONS), ClipIndex)
+    except MALFORMED as error:
         raise DatasetError(
             f"{path}: expected the digests of the clips, found a damaged file. Delete it, and "
             "check the rows of any clips that you renamed since the last run"
@@ -85,7 +88,8 @@ def read_index(root: Path, table: Path) -> ClipIndex:
 
 
 def write_index(root: Path, table: Path, index: ClipIndex) -> None:
-    write_bytes(index_path(root, table), msgspec.json.encode(index))
+    content = {"format": len(MIGRATIONS), **msgspec.structs.asdict(index)}
+    write_bytes(index_path(root, table), msgspec.json.encode(content))
 
 
 def read_contents(root: Path, paths: Iterable[str], index: ClipIndex) -> dict[str, Content]:

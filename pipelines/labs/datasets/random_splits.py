@@ -54,6 +54,7 @@ from pipelines.labs.datasets.table_draft import (
 from pipelines.labs.datasets.table_sync import TableSync
 from pipelines.labs.datasets.user_table import check_user_table
 from pipelines.settings.datasets import CsvOptions
+from pipelines.upgrade.formats import NewerFormatError
 from pipelines.video.video_files import path_cell
 
 log = logging.getLogger(__name__)
@@ -92,7 +93,7 @@ def update_annotations(
             if messages := remarks_on(root, options, path):
                 return messages
             return update() if copy else update_file(path, update)
-        except (ConfigError, DatasetError) as error:
+        except (ConfigError, DatasetError, NewerFormatError) as error:
             for message in on_clips:  # The next run would not repeat them.
                 log.warning(message)
             # Prefix the configuration file, which the error may tell the user to edit.

@@ -47,6 +47,7 @@ from pipelines.labs.tracks.recording_times import read_timeline
 from pipelines.labs.tracks.track_files import find_track_files
 from pipelines.labs.tracks.track_reading import read_box_warnings
 from pipelines.labs.tracks.tracks import CropMode
+from pipelines.upgrade.reviews import DETECTIONS_MIGRATIONS
 from pipelines.video.frame_size import on_small_frames
 from pipelines.video.pause_setting import read_pause_setting
 
@@ -71,8 +72,9 @@ class StoredSearch(msgspec.Struct):
     point_classes: Sequence[str]
     searched: Searched | None = None  # None if the recording can't be used
     problem: str = ""  # why not
-    search: SearchRecord = msgspec.field(default_factory=SearchRecord)  # legacy (0.8): not stored
+    search: SearchRecord = msgspec.field(default_factory=SearchRecord)
     training_digest: str = ""  # of the recording, if the model was trained on it
+    format: int = len(DETECTIONS_MIGRATIONS)
 
 
 class Searcher:
@@ -225,7 +227,7 @@ def search_all(
     An interrupted run is resumed from the `journal` if `search`, which identifies the model and its
     settings, is unchanged. Recordings whose own inputs have changed are searched again.
     """
-    # Legacy (0.11): with `tracks`, its journals of videos without tracks stay valid.
+    # `tracks` is part of the header of stored journals, which would not resume without it.
     saved = (
         journal.begin(videos, _states(videos, searcher), search=search, tracks=[])
         if journal

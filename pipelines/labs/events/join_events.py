@@ -13,6 +13,8 @@ from pipelines.labs.events.event_exports import write_events
 from pipelines.labs.events.find_events import StoredSearch
 from pipelines.labs.observations.time_budget import budget_bytes
 from pipelines.settings.values import BIN_SECONDS
+from pipelines.upgrade.formats import MALFORMED, migrate_json
+from pipelines.upgrade.reviews import DETECTIONS_MIGRATIONS
 
 
 class SearchedRecordings(Arguments):
@@ -24,11 +26,12 @@ class SearchedRecordings(Arguments):
     def read(self) -> Detections:
         recordings, skipped, trained_on = [], dict(self.skipped), {}
         for video, path in self.searched:
-            with reading_artifact(Path(path), "search_recording", msgspec.DecodeError):
-                stored = msgspec.json.decode(Path(path).read_bytes(), type=StoredSearch)
+            with reading_artifact(Path(path), "search_recording", *MALFORMED):
+                content = msgspec.json.decode(Path(path).read_bytes())
+                content = migrate_json(path, content, DETECTIONS_MIGRATIONS)
+                stored = msgspec.convert(content, StoredSearch)
             if stored.searched:
-                # Legacy (0.4): stored events may end after their video.
-                recordings.append(stored.searched.renamed(video).clipped())
+                recordings.append(stored.searched.renamed(video))
             else:
                 skipped[video] = stored.problem
             if stored.training_digest:

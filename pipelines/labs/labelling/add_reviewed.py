@@ -36,7 +36,7 @@ from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell
 
 COLUMNS = ("video", "start", "end", "label", "subject", "group", STATUS, CLASSES)
-SIGNATURE = ",".join(COLUMNS[:-1]).encode()  # legacy (0.9): without the classes
+SIGNATURE = ",".join(COLUMNS[:-1]).encode()  # A table need not have the column of classes.
 PREFIX = "from_"
 TimeByClass = dict[str, list[Span]]
 
@@ -229,9 +229,8 @@ def _trim_copy(path: Path, root: Path, remaining: Mapping[Path, TimeByClass]) ->
                 start, end = map(seconds_text, event[:2])
                 rows.append(cells | {"start": start, "end": end, CLASSES: classes})
     if rows:
-        write_files(
-            {path: csv_bytes(table.columns, rows, table.form)}, {path: origin_of(path) or {}}
-        )
+        columns = [*dict.fromkeys([*table.columns, CLASSES])]
+        write_files({path: csv_bytes(columns, rows, table.form)}, {path: origin_of(path) or {}})
     else:
         path.unlink()
 

@@ -34,13 +34,14 @@ def record_blinding(item: PlaylistItem) -> None:
     path = item.table.path
 
     def update_sidecar() -> None:
-        sidecar, videos = require_sidecar(path), item.table.find_videos()
-        for name, recording in sidecar.recordings.items():
+        videos = item.table.find_videos()
+        for name, recording in require_sidecar(path).recordings.items():
             if videos.get(name) != item.path or recording.is_blind == bool(item.alias):
                 continue
-            if recording.is_blind or not ReviewedRecording(SearchTable(path), name).has_corrections:
-                recording.is_blind = bool(item.alias)
-                write_bytes(observed_path(path), sidecar.encode())
+            review = SearchTable(path)
+            if recording.is_blind or not ReviewedRecording(review, name).has_corrections:
+                review.recordings[name].is_blind = bool(item.alias)
+                write_bytes(observed_path(path), review.sidecar.encode())
 
     update_file(path, update_sidecar)
 

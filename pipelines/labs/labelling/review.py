@@ -56,8 +56,7 @@ def open_review(
         progress_path(path).unlink(missing_ok=True)
     if path == events:
         review = SearchTable(path)
-        review.recover_proposed(search := review.read_search())
-        messages = review.report_outdated(search)
+        messages = review.report_outdated(review.read_search())
     else:
         messages = update_file(path, lambda: update_review(events, path, bool(table), moved_videos))
         review = SearchTable(path)

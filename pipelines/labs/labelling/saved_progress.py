@@ -16,6 +16,8 @@ from pipelines.labs.annotations.observed_file import digest_recording
 from pipelines.labs.annotations.search_record import digest_events
 from pipelines.labs.annotations.timed_events import NOTHING
 from pipelines.labs.labelling.playlist import PlaylistItem
+from pipelines.upgrade.formats import MALFORMED, migrate_json
+from pipelines.upgrade.reviews import PROGRESS_MIGRATIONS
 
 
 class Interval(msgspec.Struct):
@@ -33,11 +35,17 @@ class RecordingProgress(msgspec.Struct, rename="camel"):
     content_digest: str = ""
 
 
+class StoredProgress(msgspec.Struct):
+    recordings: dict[str, RecordingProgress]
+    format: int = len(PROGRESS_MIGRATIONS)
+
+
 def save_progress(item: PlaylistItem, progress: RecordingProgress) -> None:
     progress.saved_at, progress.content_digest = time.time(), _digest_content(item)
     path = progress_path(item.table.path)
+    stored = StoredProgress(_read(path) | {_name(item): progress})
     with suppress(OSError, MachineError):  # A read-only study can still be played.
-        write_bytes(path, msgspec.json.encode(_read(path) | {_name(item): progress}))
+        write_bytes(path, msgspec.json.encode(stored))
 
 
 def load_progress(
@@ -74,6 +82,7 @@ def _name(item: PlaylistItem) -> str:
 
 def _read(path: Path) -> dict[str, RecordingProgress]:
     try:
-        return msgspec.json.decode(path.read_bytes(), type=dict[str, RecordingProgress])
-    except (OSError, msgspec.DecodeError):
+        content = migrate_json(path, msgspec.json.decode(path.read_bytes()), PROGRESS_MIGRATIONS)
+        return msgspec.convert(content, StoredProgress).recordings
+    except (OSError, *MALFORMED):
         return {}

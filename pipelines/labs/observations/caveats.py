@@ -1,6 +1,5 @@
 """What a budget or comparison must say about detected events: their review and validation."""
 
-import re
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from pathlib import Path
@@ -46,14 +45,6 @@ def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion
         else:
             validities += search.validation
         sentences += describe_validation(search.validation)
-        # Legacy (0.9): it did not count the independent units.
-        if any(row.verdict == "reliable" and not row.n_independent for row in search.validation):
-            warnings.append(
-                "This search's verdicts treat all recordings as independent, so a reliable total "
-                "may be inconclusive. For the current verdicts, run `motion find` again, or add "
-                "`--forcerun search_recording` to the `motion make` command that searched. "
-                "`motion label` then updates its review."
-            )
     if len(models) > 1:
         warnings.append(f"These events are from {len(models)} different models or settings.")
         validities = []
@@ -62,7 +53,7 @@ def list_caveats(recordings: Sequence[ScoredRecording], criterion: BoutCriterion
 
 def _is_settled(note: str, search: SearchRecord, recordings: Sequence[ScoredRecording]) -> bool:
     """Return whether the recordings that a search's warning concerns are fully marked."""
-    videos = search.recordings_by_note.get(note) or _find_named_videos(note, recordings)
+    videos = search.recordings_by_note.get(note, ())
     warned_stems = {Path(video).stem for video in videos}  # They may have been moved or converted.
     present_stems = {Path(video).stem for recording in recordings for video in recording.videos}
     unreviewed_stems = {
@@ -72,15 +63,6 @@ def _is_settled(note: str, search: SearchRecord, recordings: Sequence[ScoredReco
         for video in recording.videos
     }
     return bool(warned_stems) and warned_stems <= present_stems - unreviewed_stems
-
-
-def _find_named_videos(note: str, recordings: Sequence[ScoredRecording]) -> list[str]:
-    """Legacy (0.11): return the recordings in a warning's text, if it names them all."""
-    if re.search(r" and \d+ more", note):
-        return []
-    return [
-        video for recording in recordings for video in recording.videos if Path(video).name in note
-    ]
 
 
 def list_detected(recordings: Iterable[ScoredRecording]) -> list[Observation]:

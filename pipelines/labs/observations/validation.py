@@ -65,8 +65,8 @@ def _round(value: float) -> float | None:
 def describe_validation(rows: Sequence[Validity]) -> list[str]:
     """Say which totals were biased or unreliable, and list the others by their verdict.
 
-    >>> describe_validation([Validity("rearing", "events", "biased", -20.3, 0.31)])
-    ['Rearing bouts were undercounted by 20 % in cross-validation (ICC 0.31).']
+    >>> describe_validation([Validity("rearing", "events", "biased", -20.3, 0.31, 6)])[0]
+    'Rearing bouts were undercounted by 20 % in cross-validation (ICC 0.31).'
     """
     if not rows:
         return [

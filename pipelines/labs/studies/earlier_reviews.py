@@ -12,6 +12,7 @@ from pipelines.labs.annotations.review_table import list_named_classes, review_p
 from pipelines.labs.studies.event_labels import EventTable
 from pipelines.labs.studies.search_tables import SearchTable
 from pipelines.labs.studies.study_videos import locate
+from pipelines.upgrade.formats import NewerFormatError
 
 
 class ReviewedRecording(NamedTuple):
@@ -69,7 +70,7 @@ def _relate(
         if review.identity == search.identity and is_same_length:
             doubt = "is another review of this model's events"  # This may be a second person's.
         yield name, ReviewedRecording(review, old_name), doubt
-    # Converted recordings have other checksums, and those of release 0.9 have none.
+    # Converted recordings have other checksums, and some recordings have none.
     missing = review.recordings.keys() - pairs.keys() - _locate_videos(review, ()).keys()
     by_stem = {Path(name).stem: name for name in missing}
     for name in search.recordings.keys() - pairs.values():
@@ -105,11 +106,12 @@ def _read_reviews(search: Path, messages: list[str]) -> Iterator[SearchTable]:
         try:
             review = SearchTable(path)
             list_named_classes(path, review.table)  # checks the marks
+        except NewerFormatError:
+            raise
         except PipelineError as error:
             messages.append(f"No corrections are taken from {path}: {error}")
             continue
         if not review.sidecar.is_named:
-            review.recover_proposed(review.read_search())
             yield review
 
 

@@ -1,11 +1,13 @@
 """The table of a search or review with its sidecar, and whether their inputs have changed."""
 
-import math
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
+
+import msgspec
 
 from pipelines.io.errors import ConfigError, PipelineError, listed
 from pipelines.io.file_identity import digest_of, file_digest
@@ -35,10 +37,11 @@ from pipelines.labs.annotations.review_table import (
     encode_classes,
     search_path,
 )
-from pipelines.labs.annotations.search_record import digest_events
 from pipelines.labs.annotations.timed_events import NOTHING, Event
 from pipelines.labs.studies.corrections import Corrections
 from pipelines.labs.studies.event_labels import read_editable, read_rows
+from pipelines.upgrade.formats import Json, NewerFormatError
+from pipelines.upgrade.reviews import Tables
 from pipelines.video.video_names import matching_names
 
 
@@ -63,8 +66,8 @@ def list_events(rows: Sequence[Row]) -> list[Event]:
     return [row.event for row in rows if row.event.label != NOTHING]
 
 
-def require_sidecar(table: Path) -> Sidecar:
-    if sidecar := read_sidecar(table):
+def require_sidecar(table: Path, tables: Tables | None = None) -> Sidecar:
+    if sidecar := read_sidecar(table, tables):
         return sidecar
     raise ConfigError(
         f"{table}: expected {observed_path(table).name} beside it, which lists what was searched; "
@@ -77,13 +80,18 @@ class SearchTable:
 
     def __init__(self, path: Path, sidecar: Sidecar | None = None) -> None:
         self.path, self.table = path, read_editable(path)
-        self.sidecar = sidecar or require_sidecar(path)
+        rows, events = [], defaultdict[str, list[Event]](list)
+        for entry, cells in read_rows(path, self.table):
+            rows.append(Row(entry.event, cells))
+            events[cells["video"]] += list_events(rows[-1:])
+        tables = Tables(events, partial(_summarise_search, path))
+        self.sidecar = sidecar or require_sidecar(path, tables)
         self.recordings = self.sidecar.recordings
-        names, searched = {row.values["video"] for row in self.table.rows}, {*self.recordings}
+        names, searched = {*events}, {*self.recordings}
         respelt = {new: old for old, new in matching_names(searched - names, names - searched)}
         self.rows = defaultdict[str, list[Row]](list)
-        for entry, cells in read_rows(path, self.table):
-            self.rows[respelt.get(cells["video"], cells["video"])].append(Row(entry.event, cells))
+        for row in rows:
+            self.rows[respelt.get(row.cells["video"], row.cells["video"])].append(row)
         if self.sidecar.with_events.get("label"):  # A review has none.
             self._follow_classes()
             self._follow_subjects()
@@ -178,7 +186,7 @@ class SearchTable:
         return sorted(without_names({*subjects} - {""}, present))
 
     def freeze_classes(self, name: str) -> None:
-        """Legacy (0.9): give marks a list of classes, so that they don't cover another model's.
+        """Give marks with an empty cell a list of classes, so that they cover no other model's.
 
         A mark without a list may be older than a class that the reviewer added, so it gets that
         class only if it has an event of it.
@@ -193,26 +201,7 @@ class SearchTable:
 
     def read_search(self) -> "SearchTable | None":
         """Return the search of a review, unless it is gone or unreadable."""
-        path = search_path(self.path, self.sidecar)
-        with suppress(PipelineError):
-            if path != self.path and path.is_file():
-                return SearchTable(path)
-        return None
-
-    def recover_proposed(self, search: "SearchTable | None") -> None:
-        """Legacy (0.9): a review's sidecar has only the digests of the original detections."""
-        digests = {*self.sidecar.search.event_digests} if self.sidecar.search else set()
-        for name, recording in self.recordings.items():
-            if recording.proposed is not None:
-                continue
-            if digest_events(name, events := list_events(self.rows[name])) in digests:
-                recording.proposed = events
-            if search and name in search.recordings and search.identity == self.identity:
-                detections = list_events(search.rows[name])
-                is_original = not digests or digest_events(name, detections) in digests
-                if is_original and math.isclose(recording.seconds, search.recordings[name].seconds):
-                    recording.proposed = detections
-                    recording.search_digest = search.digest_search(name)
+        return _read_search(self.path, self.sidecar.source)
 
     def list_outdated(self, search: "SearchTable") -> list[str]:
         """Return the recordings that a review lacks, or whose search has changed."""
@@ -233,6 +222,30 @@ class SearchTable:
         ]
 
 
+def _read_search(review: Path, source: str) -> SearchTable | None:
+    path = search_path(review, source)
+    try:
+        return SearchTable(path) if path != review and path.is_file() else None
+    except NewerFormatError:
+        raise
+    except PipelineError:
+        return None
+
+
+def _summarise_search(review: Path, source: str) -> Json | None:
+    if not (search := _read_search(review, source)):
+        return None
+    recordings = {
+        name: {
+            "seconds": recording.seconds,
+            "events": list_events(search.rows[name]),
+            "search_digest": search.digest_search(name),
+        }
+        for name, recording in search.recordings.items()
+    }
+    return {"search": msgspec.to_builtins(search.sidecar.search), "recordings": recordings}
+
+
 def add_decisions(readings: Readings) -> Readings:
     """Give each review its decisions, its earlier rounds, and warnings of what was edited."""
     reviews = []
@@ -251,7 +264,6 @@ def _add_decisions(
     review: SearchTable, reading: Annotations, continued: Mapping[Path, bool]
 ) -> Annotations:
     search, observations, emptied = review.read_search(), [], []
-    review.recover_proposed(search)
     for observation in reading.observations:
         recording = review.recordings.get(observation.video)
         if observation.review and recording and recording.proposed is not None:
@@ -300,7 +312,7 @@ def _report_removed_classes(
 ) -> Iterator[str]:
     used = {event.label for correction in corrections for event in correction.events}
     marks = [mark for correction in corrections for mark in correction.review.marks]
-    search = search_path(review.path, review.sidecar)
+    search = search_path(review.path, review.sidecar.source)
     command = command_line(["motion", "label", search, "--table", review.path])
     emptied = without_names(review.classes & review.sidecar.proposed_classes, used)
     for label in sorted(review.classes):

@@ -23,7 +23,13 @@ from pipelines.labs.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.labs.annotations.variable_columns import read_variable_columns
 from pipelines.labs.studies.corrections import Corrections
 from pipelines.labs.studies.earlier_reviews import ReviewedRecording, find_earlier, pair_recordings
-from pipelines.labs.studies.search_tables import Row, SearchTable, list_events, report_edits
+from pipelines.labs.studies.search_tables import (
+    Row,
+    SearchTable,
+    list_events,
+    report_edits,
+    require_sidecar,
+)
 from pipelines.video.video_files import path_cell
 
 # A converted recording may be this much longer.
@@ -42,7 +48,7 @@ def update_review(
         review = _read_review(search, path, is_named, moved_videos)
     else:
         is_default = path.resolve() == review_path(events).resolve()
-        review = SearchTable(path, Sidecar([], [], {}, is_named=not is_default))
+        review = SearchTable(path, Sidecar([], [], {}, {}, is_named=not is_default))
         review.table = Table([], [], search.table.form._replace(digest=""))
     outdated = review.list_outdated(search)
     added = [name for name in outdated if name not in review.recordings]
@@ -72,7 +78,6 @@ def _read_review(
             f"{path}: expected the review of {search.path}, found another file; rename it"
         )
     review = SearchTable(path)
-    review.recover_proposed(review.read_search() or search)
     _adopt_renamed_classes(review, search)
     if review.recordings.keys() - search.recordings.keys():
         _follow_moved(review, pair_recordings(review, search, moved_videos))
@@ -222,7 +227,7 @@ def _read_corrections(
         old.review.freeze_classes(old.name)
     corrections = old.review.read_corrections(old.name)
     if before.proposed is None and old.review is review and is_same_model:
-        # Legacy (0.9): it is unknown which of the two tables was edited, so the review counts.
+        # Without a base for the merge, as with a copy of the search's sidecar, the review counts.
         detections = list_events(search.rows[name])
         proposed = {event for event in detections if event.start <= before.seconds}
         message = f"where {search.path} differs, {review.path} is kept. Make your edits there"
@@ -382,7 +387,7 @@ def _write(search: SearchTable, review: SearchTable, has_new_rows: bool) -> None
     if has_new_rows:
         check_unedited(path, review.table.form.digest)
         write_bytes(path, _format_table(search, review))
-    if sidecar != sidecar_path.read_bytes():
+    if sidecar != require_sidecar(path).encode():
         write_bytes(sidecar_path, sidecar)
 
 

@@ -10,7 +10,9 @@ import pytest
 
 from pipelines import PipelineError, time_budget
 from pipelines.cli.main import build_parser
+from pipelines.io.written_files import write_files
 from pipelines.labs.datasets.csv_adapter import annotated_recordings
+from pipelines.labs.labelling.blinding import record_blinding
 from pipelines.labs.labelling.review import open_review
 from pipelines.labs.studies.event_labels import Entry
 from pipelines.settings.datasets import CsvOptions
@@ -64,6 +66,7 @@ def count_decisions(path):
 def as_release_09():
     for path in Path().glob("*.observed.json"):
         sidecar = json.loads(path.read_text())
+        del sidecar["format"]
         for recording in sidecar["recordings"].values():
             for key in ("digest", "proposed", "search_digest"):
                 recording.pop(key, None)
@@ -127,6 +130,22 @@ def test_a_later_round_keeps_corrections_and_replaces_them_in_training(name, is_
     edit(EVENTS, added=[(8, 20, "nothing", "reviewed")])
     motion("label events.csv --into train")
     assert trained_on() == ([(0, 20)], [*events, (14, 15, "rear")])
+
+
+def test_a_training_table_without_class_lists_gets_them_when_a_class_is_replaced():
+    correct()
+    motion("label events.csv --into train")
+    table = Path("train/from_events_reviewed.csv")
+    content = pd.read_csv(table).drop(columns="reviewed_classes").to_csv(index=False)
+    write_files({table: content.encode()})
+    motion("label events.csv --table ben.csv")
+    item = open_review(Path("ben.csv")).items[0]
+    cells = {"review_status": "reviewed", "reviewed_classes": '["groom"]'}
+    item.table.edit(item.path, [], [Entry(0, 20, "nothing", cells=cells)])
+
+    motion("label ben.csv --into train")
+
+    assert pd.read_csv(table)["reviewed_classes"].dropna().tolist() == ['["rear"]']
 
 
 def test_an_edited_training_table_is_not_replaced():
@@ -335,6 +354,44 @@ def test_a_review_of_release_09_counts_an_added_class_outside_its_marks():
     as_release_09()
 
     assert time_budget(REVIEW).set_index("label").loc["jump", "total"] == 2
+
+
+def test_blinding_a_review_of_release_09_keeps_its_decisions():
+    correct()
+    as_release_09()
+    sidecar = Path("events_reviewed.csv.observed.json")
+    rename(sidecar, '"with_events": []', '"with_events": [], "is_blind": true')
+
+    record_blinding(open_review(REVIEW).items[0])
+    EVENTS.unlink()
+
+    assert "is_blind" not in sidecar.read_text()
+    assert count_decisions(REVIEW) == [4, 1, 1, 1, 1, 1]
+
+
+def test_a_review_with_the_sidecar_of_its_search_keeps_its_deletions():
+    correct()
+    before = saved()
+    shutil.copy("events.csv.observed.json", "events_reviewed.csv.observed.json")
+
+    open_review(EVENTS)
+
+    assert saved() == before
+
+
+def test_corrections_in_a_folders_own_table_of_release_08_stay_in_training():
+    table = write_search("train/annotations.csv", searched("train/a.avi", *DETECTED))
+    rename(table, "train/a.avi,10,12", "train/a.avi,10,11")
+    sidecar = Path(f"{table}.observed.json")
+    content = json.loads(sidecar.read_text())
+    del content["format"], content["search"]
+    sidecar.write_text(json.dumps(content))
+    before = trained_on()
+
+    motion("label train")
+
+    assert (10, 11, "rear") in before[1]
+    assert trained_on() == before
 
 
 @pytest.mark.slow

@@ -126,7 +126,7 @@ def test_reports_and_figures_have_no_absolute_path(tmp_path, monkeypatch, workin
 
 @pytest.mark.slow
 def test_many_verdicts_are_summarised_but_all_are_in_the_report(caplog):
-    rows = tuple(Validity(f"c{n}", "events", "biased", -20.0 - n, 0.3) for n in range(9))
+    rows = tuple(Validity(f"c{n}", "events", "biased", -20.0 - n, 0.3, 6) for n in range(9))
     search = write_search("events.csv", searched("a.avi", (1, 3, "rear", 0.5)), validation=rows)
 
     notes = time_budget(search, "out.csv").attrs["notes"]

@@ -60,7 +60,7 @@ def test_warnings_name_only_the_unfinished_recording(caplog, is_of_0_11):
     write_search("events.csv", first._replace(remarks=notes), second._replace(remarks=notes[1:2]))
     if is_of_0_11:
         sidecar = Path("events.csv.observed.json")
-        sidecar.write_text(sidecar.read_text().replace("recordings_by_note", "unknown"))
+        sidecar.write_text(re.sub('"(recordings_by_note|format)"', '"other"', sidecar.read_text()))
     add("events.csv")
     add("events.csv --table ben.csv")
 

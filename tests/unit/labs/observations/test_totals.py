@@ -25,7 +25,7 @@ from pipelines.labs.observations.validation import Validation
 from pipelines.labs.web_pages.total_plots import plot_agreement
 from tests.searches import searched, write_search
 
-UNDERCOUNTED = [Validity("rear", "events", "biased", -20.0, 0.31)]
+UNDERCOUNTED = [Validity("rear", "events", "biased", -20.0, 0.31, 6)]
 ENDINGS = ["csv", "boris", "eaf", "json"]
 
 
@@ -211,16 +211,6 @@ def test_a_later_budget_keeps_the_warnings_of_its_search(ending, caplog):
         for fact in ("undercounted by 20 %", "not been reviewed", "another camera"):
             assert fact in text
         assert "not validated" not in text
-
-
-@pytest.mark.parametrize(("n_independent", "is_outdated"), [(0, True), (6, False)])
-def test_a_reliable_total_of_release_09_gets_a_warning(n_independent, is_outdated, caplog):
-    rows = [Validity(f"c{n}", "events", "biased", -20.0, 0.3, n_independent) for n in range(9)]
-    rows.append(Validity("rear", "events", "reliable", 1.0, 0.9, n_independent))
-
-    time_budget(write_search("found.csv", searched("a.avi", (1, 2, "rear", 0.5)), validation=rows))
-
-    assert ("motion find" in caplog.text) == is_outdated
 
 
 @pytest.mark.parametrize(

@@ -19,6 +19,7 @@ from numpy.typing import NDArray
 
 from pipelines.io.atomic import atomic_path
 from pipelines.io.errors import ContractError, error_number, reading_artifact, remedy
+from pipelines.upgrade.formats import check_format
 
 MAX_ATTRIBUTES = 64
 HASHED_BYTES = 2**25  # read at a time
@@ -90,6 +91,8 @@ def open_checked(path: Path, artifact: str, version: int, rule: str) -> Iterator
     """Open an artifact and check its kind and version. Read errors name the producing rule."""
     with damaged_as_contract_error(path, rule), h5py.File(path, "r") as source:
         identity = (read_text(source.attrs.get("artifact")), source.attrs.get("version"))
+        if identity[0] == artifact:
+            check_format(path, identity[1] or 0, version)
         if identity != (artifact, version):
             raise ContractError(
                 f"{path}: expected {artifact} version {version}, found {identity[0]} version "

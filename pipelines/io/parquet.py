@@ -14,6 +14,8 @@ import pyarrow.parquet as pq
 
 from pipelines.io.atomic import atomic_path
 from pipelines.io.errors import ContractError, reading_artifact, remedy
+from pipelines.upgrade.formats import check_format
+from pipelines.upgrade.shards import TABLE_FORMAT
 
 Row = TypeVar("Row")
 Schema = pa.Schema
@@ -58,7 +60,11 @@ def write_rows(path: Path, rows: Iterable[Row], kind: type[Row], stamp: Mapping[
 
 
 def _write(path: Path, table: pa.Table, stamp: Mapping[str, str]) -> None:
-    table = table.replace_schema_metadata({"stamp": json.dumps(dict(stamp))})
+    metadata = {"stamp": json.dumps(dict(stamp))}
+    # A table without `git` must keep its bytes while its format stays: see `provenance.Stamp`.
+    if "git" in stamp or TABLE_FORMAT > 1:
+        metadata["format"] = str(TABLE_FORMAT)
+    table = table.replace_schema_metadata(metadata)
     with atomic_path(path) as partial:
         pq.write_table(table, partial, write_page_checksum=True)
 
@@ -85,13 +91,19 @@ def _values(column: pa.ChunkedArray) -> list[Any]:
 
 
 def _read(path: Path, schema: pa.Schema, rule: str) -> pa.Table:
-    table = pq.ParquetFile(path, page_checksum_verification=True).read()
+    file = pq.ParquetFile(path, page_checksum_verification=True)
+    _check_format(path, file.schema_arrow.metadata or {})
+    table = file.read()
     if not table.schema.equals(schema, check_metadata=False):
         raise ContractError(
             f"{path}: expected columns {schema.names}, found {table.schema.names} "
             f"(or other types); {remedy(rule)}"
         )
     return table
+
+
+def _check_format(path: Path, metadata: Mapping[bytes, bytes]) -> None:
+    check_format(path, int(metadata.get(b"format", 1)), TABLE_FORMAT)
 
 
 def read_columns(path: Path) -> list[str]:
@@ -115,6 +127,7 @@ def table_digest(path: Path) -> str:
 def read_stamp(path: Path) -> dict[str, str]:
     metadata = pq.read_schema(path).metadata or {}
     try:
+        _check_format(path, metadata)
         return dict(json.loads(metadata.get(b"stamp", b"{}")))
     except ValueError as error:
         raise ContractError(

@@ -22,9 +22,11 @@ from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.heads import Classifier, build_classifier, load_state
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import KEPT_NOTE, KEPT_SETTINGS
+from pipelines.upgrade.checkpoints import MODEL_FORMAT
+from pipelines.upgrade.formats import check_format
 
 ARTIFACT = "model"
-VERSION = 1
+VERSION = MODEL_FORMAT
 
 
 class ModelFile(TypedDict):
@@ -116,6 +118,8 @@ def load_stored_model(path: Path, rule: str) -> StoredModel:
             f"{path} cannot be read ({type(error).__name__}); {remedy(rule)}"
         ) from error
     if not is_model:
+        if identity[0] == ARTIFACT and isinstance(identity[1], int):
+            check_format(path, identity[1], VERSION)
         raise ContractError(
             f"{path}: expected {ARTIFACT} version {VERSION}, found {identity[0]} version "
             f"{identity[1]}; {remedy(rule)}"

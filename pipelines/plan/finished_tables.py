@@ -5,7 +5,7 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-from pipelines.io.errors import PipelineError
+from pipelines.io.errors import ContractError
 from pipelines.io.parquet import read_stamp, read_table
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import ADDRESS, SETTINGS
@@ -74,7 +74,7 @@ def _runs_path(result: str) -> Path:
 def _finished_runs(plan: Plan, result: str) -> dict[tuple[object, ...], RunConfig]:
     path, runs = _runs_path(result), dict[tuple[object, ...], RunConfig]()
     for schema in (ROW_RUNS_SCHEMA, RUNS_SCHEMA) if path.exists() else ():
-        with suppress(PipelineError):  # It has the other schema, or is damaged.
+        with suppress(ContractError):  # It has the other schema, or is damaged.
             for record in read_table(path, schema, "build_table").to_dict("records"):
                 run = RunConfig(**{name: record[name] for name in RunConfig.__struct_fields__})
                 predictions, row = Path(run.predictions), record.get("row", run.method)

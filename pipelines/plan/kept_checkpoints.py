@@ -1,13 +1,10 @@
 """A kept checkpoint in `weights` gives its backbone and normalisation to the jobs that use it.
 
-Other files don't, not even a `model.pt`: release 0.10 ran them with the preset's values.
+Other files don't, not even a `model.pt`: they run with the preset's values.
 """
 
-import json
-import pickletools
 import zipfile
 from contextlib import suppress
-from itertools import pairwise
 
 from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError
@@ -16,8 +13,9 @@ from pipelines.plan.stage import ADDRESS, Stage
 from pipelines.settings.layers import Change
 from pipelines.settings.row_settings import RowSettings
 from pipelines.settings.sections import Section
-from pipelines.settings.training import KEPT_NOTE, KEPT_SETTINGS
+from pipelines.settings.training import KEPT_SETTINGS
 from pipelines.settings.values import ENCODER_PREFIX
+from pipelines.upgrade.checkpoints import read_kept_settings
 
 # Entry of `made_from` in each stage whose network derives from a kept checkpoint.
 NORMALISATION = "normalisation"
@@ -86,20 +84,7 @@ def _origin(plan: Plan, preset: str, path: str) -> Change:
 
 def _training_settings(path: str) -> Section:
     """Return the settings that a kept checkpoint records; {} for any other file."""
-    with suppress(zipfile.BadZipFile, KeyError, ValueError), zipfile.ZipFile(path) as archive:
-        return json.loads(archive.read(KEPT_SETTINGS))
-    return _legacy_training_settings(path)
-
-
-def _legacy_training_settings(path: str) -> Section:
-    """Legacy (0.11): read the settings of a kept checkpoint without `KEPT_SETTINGS`.
-
-    Planning must not import torch, so this lists the strings of a `ModelFile` without loading it.
-    """
-    with suppress(zipfile.BadZipFile, KeyError, TypeError, ValueError):
-        with zipfile.ZipFile(path) as archive:
-            operations = pickletools.genops(archive.read("archive/data.pkl"))
-        fields = dict(pairwise(text for _, text, _ in operations if isinstance(text, str)))
-        if KEPT_NOTE in json.loads(fields["meta"])["notes"]:
-            return dict(json.loads(json.loads(fields["stamp"])["config"]))
+    damage = zipfile.BadZipFile, KeyError, TypeError, ValueError
+    with suppress(*damage), zipfile.ZipFile(path) as archive:
+        return read_kept_settings(path, archive, KEPT_SETTINGS)
     return {}

@@ -11,7 +11,7 @@ import zipfile
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import ExitStack, contextmanager, nullcontext, suppress
+from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import MappingProxyType
@@ -53,6 +53,7 @@ from pipelines.training.monitors import (
 )
 from pipelines.training.optimizer import learning_rate
 from pipelines.training.tasks import Batch, Task, evaluating
+from pipelines.upgrade.checkpoints import FORMAT, adopt_folder, upgrade_state
 
 log = logging.getLogger(__name__)
 
@@ -77,8 +78,7 @@ class CheckpointFolder:
             text += ":".join(map(str, [path, *size_and_time(path)])) + ";"
         self.folder = root / digest_of(text.encode())[:16]
         if content:
-            with suppress(OSError):  # Legacy (0.11): all checkpoints were named by mtimes.
-                self.folder.rename(by_content)
+            adopt_folder(self.folder, by_content)
             self.folder = by_content
         self.path = self.folder / "last.pt"
 
@@ -164,6 +164,7 @@ class Run:
         cuda = torch.cuda.get_rng_state() if self._is_on("cuda") else None
         mps = torch.mps.get_rng_state() if self._is_on("mps") else None
         return {
+            "format": FORMAT,
             "task": self.task.state_dict(),
             "optimizer": self.optimizer.state_dict(),
             # An objective may have changed these in an earlier step.
@@ -181,11 +182,9 @@ class Run:
 
     def resume(self, state: Mapping[str, Any]) -> None:
         """Restore a checkpoint made by `state`."""
-        for name, values in state.get("buffers", {}).items():
+        for name, values in state["buffers"].items():
             self._restore_buffer(name, values, name in state["task"])
         self.task.load_state_dict(state["task"])
-        if "modes" not in state:
-            state = self._from_legacy(state)
         self.optimizer.load_state_dict(state["optimizer"])
         self.scaler.load_state_dict(state["scaler"])
         # Synchronised batch norm replaces layers one for one, so their number stays.
@@ -196,7 +195,7 @@ class Run:
         torch.set_rng_state(state["rng"]["cpu"])
         if self._is_on("cuda") and state["rng"]["cuda"] is not None:
             torch.cuda.set_rng_state(state["rng"]["cuda"])
-        if self._is_on("mps") and state["rng"].get("mps") is not None:
+        if self._is_on("mps") and state["rng"]["mps"] is not None:
             torch.mps.set_rng_state(state["rng"]["mps"])
         self.step, self.history, self.sums = state["step"], state["history"], state["sums"]
         self.best_score, self.best_step, self.best_state = state["best"]
@@ -213,16 +212,6 @@ class Run:
         else:
             device = next(self.task.parameters()).device
             layer.register_buffer(key, values.to(device), is_persistent)
-
-    def _from_legacy(self, state: Mapping[str, Any]) -> dict[str, Any]:
-        """Complete a checkpoint of 0.8, whose optimiser lacks the groups of frozen parameters."""
-        present, sums = self.state(), dict(state["sums"])
-        groups = state["optimizer"]["param_groups"]
-        groups = groups + present["optimizer"]["param_groups"][len(groups) :]
-        num_steps = sums.pop("num_steps", 0.0)
-        optimizer = state["optimizer"] | {"param_groups": groups}
-        counts = dict.fromkeys(sums, num_steps)
-        return {**present, **state, "optimizer": optimizer, "sums": sums, "counts": counts}
 
     def _is_on(self, device_type: str) -> bool:
         return any(parameter.device.type == device_type for parameter in self.task.parameters())
@@ -535,7 +524,7 @@ def _begin(run: Run, checkpoints: CheckpointFolder, label: str) -> None:
                 f"process {rank()} cannot read {checkpoints.path}; use a shared file system"
             )
     if state is not None:
-        run.resume(state)
+        run.resume(upgrade_state(checkpoints.path, state, run.state()))
         log.info("%s: %s %d of %d", label, RESUMED, run.step, run.recipe.schedule.length)
     broadcast((*run.task.parameters(), *run.task.buffers()))
 

@@ -87,19 +87,18 @@ class LiveCurves:
         """Drop the steps that an interrupted run logged after its last checkpoint."""
         path = self._folder / STEPS
         lines = path.read_text("utf-8", "replace").splitlines(True) if path.exists() else []
-        header, valid_lines = ["step", *STEP_COLUMNS], []
+        valid_lines = []
         for line in lines[1:]:
-            # Legacy (0.10): a line may have only the first three columns.
-            cells = zip(header, line.strip().split(","), strict=False)
+            cells = dict(zip(lines[0].strip().split(","), line.strip().split(","), strict=False))
             try:
-                values = {name: float(text) for name, text in cells if text}
-                number = int(values.pop("step"))
+                values = {name: float(cells[name]) for name in STEP_COLUMNS if cells.get(name)}
+                number = int(cells["step"])
             except (KeyError, ValueError):
                 continue
             if number < step and line.endswith("\n"):
                 valid_lines.append(_step_line(number, values))
                 self._add_step_events(number, values)
-        write_text(path, "".join([",".join(header), "\n", *valid_lines]))
+        write_text(path, "".join([",".join(["step", *STEP_COLUMNS]), "\n", *valid_lines]))
 
     def _append(self, name: str, text: str) -> None:
         with open_to_append(self._folder / name) as file:

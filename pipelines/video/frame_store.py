@@ -18,6 +18,7 @@ from pipelines.io.hdf5 import write_checked
 from pipelines.io.parquet import read_rows
 from pipelines.settings.storage import FrameCodec
 from pipelines.settings.values import Size
+from pipelines.upgrade.shards import upgrade_frames
 from pipelines.video import h264
 from pipelines.video.decoding import FrameArray, TimedFrame
 from pipelines.video.ragged_store import (
@@ -169,9 +170,7 @@ class FrameStore(ShardReader):
         """Return each frame's time in seconds since the video's first frame, shape (T,)."""
         shard, first, count = self.locate(video_id)
         with self.damage(shard):
-            file = self.dataset(shard, "file")
-            if "seconds" not in file:  # Legacy: older files have evenly spaced frames.
-                return np.arange(count) / self.fps[video_id]
+            file = upgrade_frames(self.dataset(shard, "file"))
             return np.asarray(file["seconds"][first : first + count], np.float64)
 
     def _decode_h264(self, video_id: str, rows: Sequence[int]) -> dict[int, h264.YuvFrame]:

@@ -128,7 +128,8 @@ This page lists the files that the workflow writes and describes their contents.
 - Images are RGB. Flow is rightward, then downward, in px per stored frame at the stored size.
 - Files are written atomically. Text is UTF-8.
 - HDF5 files, Parquet tables and models include their [provenance](#provenance) and checksums.
-  Readers reject an unexpected `artifact`, `version` or Parquet schema.
+  Readers reject an unexpected `artifact` or Parquet schema, and a newer `version`
+  (in Parquet metadata: `format`, which is 1 if it is absent).
 - Flow, edges and tracks are compressed: h5py needs `import hdf5plugin`. Parquet maps are read as
   lists of pairs.
 

@@ -47,7 +47,7 @@ def test_kind_version_and_provenance_stand_in_the_file(path):
     ("artifact", "version", "expected"),
     [
         ("flow", 2, "expected flow version 2, found frames version 2"),
-        ("frames", 1, "expected frames version 1, found frames version 2"),
+        ("frames", 3, "expected frames version 3, found frames version 2"),
     ],
 )
 def test_another_kind_or_version_is_refused(path, artifact, version, expected):

@@ -120,7 +120,7 @@ def checkpoint(tmp_path):
 
 
 def test_recorded_settings_are_read_without_the_pickle(checkpoint, monkeypatch):
-    monkeypatch.delattr(kept_checkpoints, "pickletools")
+    monkeypatch.setattr("pickletools.genops", lambda content: [])
 
     assert kept_checkpoints._training_settings(str(checkpoint)) == SETTINGS
 

@@ -230,7 +230,7 @@ def test_resuming_keeps_what_an_earlier_step_has_changed(name, monkeypatch):
 
 def test_a_checkpoint_of_release_0_8_is_resumed(monkeypatch, caplog):
     def save_as_before(checkpoints, state):
-        added = ("buffers", "modes", "requires_grad", "scaler", "counts")
+        added = ("format", "buffers", "modes", "requires_grad", "scaler", "counts")
         old = {key: value for key, value in state.items() if key not in added}
         old["sums"] = state["sums"] | {"num_steps": state["counts"].get("loss", 0.0)}
         old["optimizer"]["param_groups"].pop()  # That of the frozen teacher.

@@ -1,0 +1,69 @@
+"""A training's `last.pt`, its kept checkpoints and its `model.pt`."""
+
+import json
+import pickletools
+import zipfile
+from contextlib import suppress
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+from pipelines.upgrade.formats import check_format, migrate
+
+State = dict[str, Any]
+
+# The `version` of `model.pt` and of kept checkpoints. No release wrote a lower one.
+MODEL_FORMAT = 1
+
+
+def _complete_state(states: tuple[State, State]) -> tuple[State, State]:
+    """Format 0 to 1: complete a checkpoint of 0.8 from the state before the first step.
+
+    It counted the steps once for all sums, and its optimiser had no groups of frozen parameters.
+    """
+    state, initial = states
+    if "modes" in state:
+        return states
+    sums, groups = dict(state["sums"]), state["optimizer"]["param_groups"]
+    num_steps = sums.pop("num_steps", 0.0)
+    groups = groups + initial["optimizer"]["param_groups"][len(groups) :]
+    added = {key: initial[key] for key in ("modes", "requires_grad", "scaler")} | {
+        "buffers": {},
+        "optimizer": state["optimizer"] | {"param_groups": groups},
+        "rng": {"mps": None} | state["rng"],
+        "sums": sums,
+        "counts": dict.fromkeys(sums, num_steps),
+    }
+    return state | added, initial
+
+
+MIGRATIONS = (_complete_state,)
+FORMAT = len(MIGRATIONS)
+
+
+def upgrade_state(path: Path, state: State, initial: State) -> State:
+    """Return the content of `last.pt` in the current format; `initial` is that of a new run."""
+    return migrate(path, (state, initial), state.get("format", 0), MIGRATIONS)[0]
+
+
+def adopt_folder(named_by_times: Path, named_by_content: Path) -> None:
+    """Rename a checkpoint's folder of 0.11 or earlier, which named all of them by mtimes."""
+    with suppress(OSError):
+        named_by_times.rename(named_by_content)
+
+
+def read_kept_settings(path: str, archive: zipfile.ZipFile, member: str) -> dict[str, Any]:
+    """Return the settings in the `member` of a kept checkpoint; {} for any other model.
+
+    Those of 0.11 are only in its stamp. Planning must not import torch, so this lists the pickle's
+    constants without loading it.
+    """
+    operations = pickletools.genops(archive.read("archive/data.pkl"))
+    constants = (value for code, value, _ in operations if code.name in ("BINUNICODE", "BININT1"))
+    fields: dict[Any, Any] = dict(reversed([*pairwise(constants)]))  # A key's first value counts.
+    if fields.get("artifact") == "model":
+        check_format(path, fields["version"], MODEL_FORMAT)
+    if member in archive.namelist():
+        return dict(json.loads(archive.read(member)))
+    is_kept = "checkpoint" in json.loads(fields["meta"])["notes"]
+    return dict(json.loads(json.loads(fields["stamp"])["config"])) if is_kept else {}

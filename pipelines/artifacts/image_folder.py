@@ -12,7 +12,7 @@ import zlib
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from urllib.parse import unquote
 
 import msgspec
@@ -24,6 +24,7 @@ from pipelines.io.errors import ConfigError, listed
 from pipelines.io.file_identity import digest_if_present, digest_of
 from pipelines.io.progress import counted
 from pipelines.io.written_files import origin_of, write_files
+from pipelines.upgrade.image_folders import FORMAT, upgrade_record
 from pipelines.video.frame_folders import IMAGE_RECORDS, OWNER, extracted_from
 
 log = logging.getLogger(__name__)
@@ -33,7 +34,6 @@ LISTS = {"img": "rgb_list.txt", "flow_x": "flow_list.txt", "edges": "edges_list.
 LISTS["flow"] = "float_flow_list.txt"
 PARTIAL = ".partial-image"
 SETTINGS = ".settings"  # The suffix of the file beside a series' record.
-Record = TypeVar("Record")
 
 
 class _Record(NamedTuple):
@@ -82,12 +82,11 @@ class ImageFolder:
                 f"{dataset}.yaml, and delete {self._records / OWNER}"
             )
 
-    def written_with(self, except_for: Iterable[str] = ()) -> list[WrittenWith | None]:
-        """Return the settings of the videos' series; None for those of release 0.14 or earlier."""
+    def written_with(self, except_for: Iterable[str] = ()) -> list[WrittenWith]:
+        """Return the settings of the videos' series."""
         videos = [*map(unquote, except_for)]
         records = (path for prefix in self.lists for path in self._other_records(prefix, videos))
-        paths = (path.with_suffix(SETTINGS) for path in sorted(records))
-        return [_read_record(path, WrittenWith) if path.exists() else None for path in paths]
+        return [_read_settings(path.with_suffix(SETTINGS)) for path in sorted(records)]
 
     def update(
         self,
@@ -107,13 +106,13 @@ class ImageFolder:
         counts = {prefix: dict[str, int]() for prefix in self._prefixes}
         for prefix in self._prefixes:
             for path in self._other_records(prefix, video_ids):
-                record = _read_record(path, _Record)
+                record = _read_record(path)
                 if keeps_other_videos:
                     counts[prefix][record.video] = len(record.series.checksums)
                 else:
                     self._remove_video(path, record)
         for video, video_id in counted(video_ids.items(), len(video_ids), "unpack images"):
-            self._write_settings(video, settings or {})  # first: a record alone is one of 0.14
+            self._write_settings(video, settings or {})  # first, or they would be assumed
             for prefix in self._prefixes:
                 counts[prefix][video] = self._write_series(store, video_id, video, prefix)
         write_files({path: _format_list(counts[prefix]) for prefix, path in self.lists.items()})
@@ -130,7 +129,7 @@ class ImageFolder:
         """Return the number of images."""
         folder, record_path = self._path / video, self._record_path(video, prefix)
         record = _Record(video, store.series(video_id, prefix))
-        former = _read_record(record_path, _Record) if record_path.exists() else None
+        former = _read_record(record_path) if record_path.exists() else None
         if record != former:
             if former:
                 self._remove_images(former)
@@ -150,7 +149,7 @@ class ImageFolder:
     def _write_settings(self, video: str, settings: Mapping[str, WrittenWith]) -> None:
         for prefix, written_with in settings.items():
             path = self._record_path(video, prefix).with_suffix(SETTINGS)
-            content = msgspec.json.encode(written_with)
+            content = msgspec.json.encode({"format": FORMAT} | msgspec.to_builtins(written_with))
             if not path.exists() or path.read_bytes() != content:
                 write_bytes(path, content)
 
@@ -203,11 +202,23 @@ class ImageFolder:
         return self._records / prefix / f"{digest_of(video.encode())[:16]}.json"
 
 
-def _read_record(path: Path, kind: type[Record]) -> Record:
+def _read_record(path: Path) -> _Record:
     try:
-        return msgspec.json.decode(path.read_bytes(), type=kind)
+        return msgspec.json.decode(path.read_bytes(), type=_Record)
     except msgspec.DecodeError as error:
-        raise ConfigError(f"{path} is damaged ({error}); choose another folder (-o)") from error
+        raise _damaged(path, error) from error
+
+
+def _read_settings(path: Path) -> WrittenWith:
+    try:
+        record = msgspec.json.decode(path.read_bytes(), type=dict) if path.exists() else {}
+        return msgspec.convert(upgrade_record(path, record), WrittenWith)
+    except (msgspec.DecodeError, KeyError, TypeError) as error:
+        raise _damaged(path, error) from error
+
+
+def _damaged(path: Path, error: Exception) -> ConfigError:
+    return ConfigError(f"{path} is damaged ({error}); choose another folder (-o)")
 
 
 def _format_list(counts: dict[str, int]) -> bytes:

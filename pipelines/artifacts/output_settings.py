@@ -27,7 +27,8 @@ class WrittenWith(msgspec.Struct):
     """The settings of one series of files."""
 
     values: Section  # by dotted key
-    origin: str  # Identifies the settings file that chose them.
+    origin: str  # Identifies the settings file that chose them; empty if it is unknown.
+    is_assumed: bool  # Whether the values are only defaults, since the series has no record.
 
 
 def of_prefixes(values: Section, prefixes: Iterable[str] = KEYS) -> Section:

@@ -15,15 +15,13 @@ from pipelines.artifacts.image_folder import ImageFolder
 from pipelines.artifacts.image_store import ImageStore
 from pipelines.artifacts.output_settings import FLOAT_FORMAT, WrittenWith, of_prefixes
 from pipelines.cli.extract_inputs import Videos
-from pipelines.cli.extract_settings import METHOD_KEYS, ExtractFile
+from pipelines.cli.extract_settings import ExtractFile
 from pipelines.io.errors import listed
 from pipelines.io.file_identity import digest_of
 from pipelines.io.system import locked_folder
 from pipelines.settings.sections import Section
 
 log = logging.getLogger(__name__)
-
-RELEASED = "0.14"  # The origin of the method that a folder without records has kept.
 
 
 class Output:
@@ -33,9 +31,8 @@ class Output:
         self, path: Path, kind: str, videos: Videos, file: ExtractFile, options: Section
     ) -> None:
         self._path, self._videos = path, videos
-        self._own = WrittenWith(
-            file.image_settings(), digest_of(os.fsencode(file.path.resolve()))[:16]
-        )
+        origin = digest_of(os.fsencode(file.path.resolve()))[:16]
+        self._own = WrittenWith(file.image_settings(), origin, is_assumed=False)
         self._open_keys = {*file.unchanged_keys()} - {*options}
         self.folder = ImageFolder(path, file.name, videos.root, kind)
         if kind == "flow_images":
@@ -60,7 +57,7 @@ class Output:
         if self._videos.is_selection:
             self._warn_of_mixture()
             return
-        records = filter(None, self.folder.written_with())
+        records = self.folder.written_with()
         of_other_files = (record for record in records if record.origin != self._origin)
         if replaced := self._differing(of_other_files):
             log.warning(
@@ -70,13 +67,13 @@ class Output:
 
     def _warn_of_mixture(self) -> None:
         others = self.folder.written_with(except_for=self._videos.files)
-        if None in others:
+        if any(record.is_assumed for record in others):
             log.warning(
                 f"{self._path} has no record of its settings, so these videos may get others than "
                 "the rest. Give the options that it was written with. To record them, give them "
                 "once with the whole folder of videos"
             )
-        if differing := self._differing(filter(None, others)):
+        if differing := self._differing(others):
             log.warning(
                 f"{self._path} will mix settings: other videos have {describe(differing)}, and "
                 f"these get {describe({key: self.values[key] for key in differing})}. Unless you "
@@ -88,36 +85,31 @@ class Output:
             key: value
             for record in records
             for key, value in record.values.items()
-            if self.values.get(key, value) != value
+            if not record.is_assumed and self.values.get(key, value) != value
         }
 
     def update(self, store: ImageStore) -> None:
         settings = {
-            prefix: WrittenWith(of_prefixes(self.values, [prefix]), self._origin)
+            prefix: WrittenWith(of_prefixes(self.values, [prefix]), self._origin, is_assumed=False)
             for prefix in self.folder.lists
         }
         self.folder.update(store, self._videos.is_selection, settings)
 
     def _inherited_from(self, folder: ImageFolder) -> WrittenWith:
         """Return the values that all videos share, and that replace those of the command's file."""
-        written = folder.written_with()
+        records = folder.written_with()
         own = of_prefixes(self._own.values, folder.lists)
         own = {key: value for key, value in own.items() if key in self._open_keys}
-        if None in written:
-            # Legacy (0.13, 0.14): the settings are unknown, but the default method was tvl1.
-            methods = {key: "tvl1" for key in METHOD_KEYS.values() if key in own}
-            return WrittenWith(methods, RELEASED)
-        records, nothing = [*filter(None, written)], WrittenWith({}, self._own.origin)
-        if not records or any(record.origin == self._own.origin for record in records):
-            return nothing
-        if not self._videos.is_selection and records[0].origin != RELEASED:
-            return nothing  # A try on a few videos must not decide a whole folder.
+        if any(record.origin == self._own.origin for record in records):
+            records = []
+        if not self._videos.is_selection:  # Another file's try must not decide a whole folder.
+            records = [record for record in records if not record.origin]
         values = {}
         for key, own_value in own.items():
             found = [record.values[key] for record in records if key in record.values]
             if found and found[0] != own_value and found.count(found[0]) == len(found):
                 values[key] = found[0]
-        return WrittenWith(values, records[0].origin)
+        return WrittenWith(values, records[0].origin if records else "", is_assumed=False)
 
 
 def describe(values: Section) -> str:

@@ -121,8 +121,7 @@ def _fit_to_folder(
     clips = _usable([video for video in probed if video.video_id in source_ids], frames, method)
     num_labelled = _count_labelled(file)
     file, lowered = for_few_videos(file, method, len(clips))
-    if file.is_fitted:
-        file = fitted(file, len(clips), num_labelled)
+    file = fitted(file, len(clips), num_labelled)
     trainings = [*trainings_of(file.row(method), len(clips), num_labelled)]
     num_files = len({clip.path for clip in clips})
     num_frames = sum(stored_frames(clip, frames) for clip in clips)
@@ -133,7 +132,7 @@ def _fit_to_folder(
         log.warning(f"{len(clips)} clips are few, so this lowers {lowered}")
     for training in trainings:
         log.info("  %s", training.describe(num_frames))
-    notices.check_lengths(file, trainings, clips)
+    notices.check_lengths(trainings)
     notices.name_rewritten(file, method)
     file.save()
     return file

@@ -42,7 +42,7 @@ def find_inputs(folder: Path, method: str) -> Inputs:
             raise
         return Inputs(photos, are_photos=True, are_numbered_images=False)
     are_photos = False
-    if videos.is_selection and folder.is_dir() and not _has_legacy_settings(videos):
+    if videos.is_selection and folder.is_dir():
         videos = Videos(folder, {".": "."}, is_listed=holds_working_folder(folder))
         are_photos = method == "mosi"
     name = dataset_name(videos.root, videos.is_listed, PRETRAIN_SUFFIX)
@@ -60,10 +60,3 @@ def _find_photos(folder: Path) -> Videos:
         inputs = {*input_files(folder.resolve())}
         paths = [path for path in paths if folder.resolve() / path in inputs]
     return Videos(folder, one_per_id(paths)[0], is_listed)
-
-
-def _has_legacy_settings(videos: Videos) -> bool:
-    """Legacy (0.14): a folder of frames was the one listed video of the folder above it."""
-    name = dataset_name(videos.root, True, PRETRAIN_SUFFIX)
-    dataset = SettingsFile.read(name).values.get("datasets", {}).get(name, {})
-    return bool(dataset.get("files") == [*videos.files.values()])

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.pretrain_schedules import Training
-from pipelines.cli.pretrain_settings import SEGMENT_SECONDS, WHOLE_FOLDER, SettingsFile
+from pipelines.cli.pretrain_settings import WHOLE_FOLDER, SettingsFile
 from pipelines.data.manifest import ProbedVideo
 from pipelines.settings.sections import as_yaml, leaves
 from pipelines.video.probed_files import read_problems
@@ -19,8 +19,6 @@ NOTHING_LEFT_OUT = (
     "copies and other footage of a test recording can't always be recognised, and would inflate "
     "the score: name them like their group, or remove them"
 )
-# A video that is longer than this many segments is a recording, and no clip.
-MAX_SEGMENTS_OF_CLIP = 6
 
 
 def name_unreadable(file: SettingsFile, videos: Videos, probed: Sequence[ProbedVideo]) -> None:
@@ -55,28 +53,11 @@ def name_rewritten(file: SettingsFile, method: str) -> None:
             )
 
 
-def check_lengths(
-    file: SettingsFile, trainings: Sequence[Training], clips: Sequence[ProbedVideo]
-) -> None:
-    """Warn of short schedules."""
-    short = [training for training in trainings if training.is_short]
-    for training in short:
-        if training.has_edited_length:
+def check_lengths(trainings: Sequence[Training]) -> None:
+    """Warn of the user's short schedules."""
+    for training in trainings:
+        if training.is_short:
             log.warning(
                 f"{training.key}.schedule.length is short; for this folder, we suggest at least "
                 f"{training.min_length} {training.recipe.schedule.unit}"
             )
-    # Legacy (0.14): its files have neither fitted schedules nor segments.
-    for training in () if file.is_fitted else trainings:
-        for key, drops in training.moved_drops().items():
-            if drops != [*training.recipe.schedule.drops]:
-                log.warning(f"{key} don't follow your length; in proportion, they would be {drops}")
-    inherited = [training for training in short if not training.has_edited_length]
-    remedy = f"For today's defaults, delete {file.path} and repeat the command with your options"
-    faults = ["its schedule is too short for this folder"] if inherited else []
-    longest_seconds = max(clip.duration_seconds for clip in clips)
-    is_divided = "segment_seconds" in file.values["datasets"][file.name]
-    if not is_divided and longest_seconds > MAX_SEGMENTS_OF_CLIP * SEGMENT_SECONDS:
-        faults.append("it counts a long recording as one clip")
-    if faults:
-        log.warning(f"{file.path}: {', and '.join(faults)}. {remedy}, which trains again")

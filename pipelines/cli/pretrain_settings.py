@@ -61,11 +61,6 @@ class SettingsFile(settings_file.SettingsFile):
         return f"{self.name}_labelled" in self.values["datasets"]
 
     @property
-    def is_fitted(self) -> bool:
-        """Whether runs fit the schedules to the folder. Legacy (0.14): its files keep theirs."""
-        return f"{self.name}_fitted" in self.row("random").variant.preset.chain
-
-    @property
     def is_for_gpu(self) -> bool:
         return self.row("random").variant.preset.built_in == "gpu_pretraining"
 
@@ -112,8 +107,8 @@ class SettingsFile(settings_file.SettingsFile):
         few = presets.pop(f"{self.name}_few_videos", None)
         if few and target.get("preset") == f"{self.name}_few_videos":
             target["preset"] = few["base"]
-        if f"{self.name}_fitted" in presets:
-            presets[f"{self.name}_fitted"] = {"base": self.name}
+        if fitted_preset := presets.get(f"{self.name}_fitted"):
+            presets[f"{self.name}_fitted"] = {"base": fitted_preset.get("base", self.name)}
         return SettingsFile(self.name, values)
 
 
@@ -136,7 +131,7 @@ def read_file(
         file = file.changed({"datasets": {name: {"files": sorted(videos.files.values())}}})
     if labelled:
         file = _with_labels(file, labelled)
-    return _with_leaderboard(file, method) if file.is_scored else file
+    return _with_fitted_preset(_with_leaderboard(file, method) if file.is_scored else file)
 
 
 def _new_file(name: str, folder: Path) -> SettingsFile:
@@ -151,14 +146,18 @@ def _new_file(name: str, folder: Path) -> SettingsFile:
 
 
 def _with_preset(file: SettingsFile, preset: str) -> SettingsFile:
-    name, fitted_name = file.name, f"{file.name}_fitted"
-    presets = file.values.get("presets", {})
-    if presets.get(name, {}).get("base") == preset and fitted_name not in presets:
-        # Legacy (0.14): the same command keeps its networks.
-        return file.changed({"targets": {name: {"preset": name}}})
-    base = PRETRAINING_PRESETS.get(preset, preset)
-    presets = {name: {"base": base}, fitted_name: {"base": name}}
-    return file.changed({"presets": presets, "targets": {name: {"preset": fitted_name}}})
+    name, base = file.name, PRETRAINING_PRESETS.get(preset, preset)
+    return file.changed({"presets": {name: {"base": base}}, "targets": {name: {"preset": name}}})
+
+
+def _with_fitted_preset(file: SettingsFile) -> SettingsFile:
+    """Put the preset that `fitted` fills on top of the target's."""
+    name, base = f"{file.name}_fitted", file.resolved()[0]["preset"]
+    if name in file.row("random").variant.preset.chain:
+        return file
+    return file.changed(
+        {"presets": {name: {"base": base}}, "targets": {file.name: {"preset": name}}}
+    )
 
 
 def _with_lengths_in_steps(file: SettingsFile, former: SettingsFile) -> SettingsFile:
@@ -191,9 +190,6 @@ def _with_leaderboard(file: SettingsFile, method: str) -> SettingsFile:
 
 def _with_labels(file: SettingsFile, folder: Path) -> SettingsFile:
     name, dataset = file.name, f"{file.name}_labelled"
-    # Named like its dataset, the view keeps the paths of finished networks, and so reuses those
-    # whose videos are unchanged. Legacy (0.14): it had a name of its own.
-    view = f"{name}_untested" if f"{name}_untested" in file.values.get("views", {}) else name
     saved_root = Path(file.values["datasets"].get(dataset, {}).get("root", "")).expanduser()
     if file.is_scored and saved_root.is_dir() and saved_root.samefile(folder):
         return file
@@ -202,11 +198,13 @@ def _with_labels(file: SettingsFile, folder: Path) -> SettingsFile:
     options = (options if root.samefile(folder) else {}) | {"root": format_root(folder)}
     for key in ("labels", "segment_seconds", "photos"):  # if it is also the one to pretrain on
         options.pop(key, None)
-    target = {"dataset": dataset, "source": [view], "splits": ["split1"]}
+    target = {"dataset": dataset, "source": [name], "splits": ["split1"]}
     target["seeds"] = file.values.get("targets", {}).get(name, {}).get("seeds", SCORED_SEEDS)
     datasets = file.values["datasets"] | {dataset: options}
+    # Named like its dataset, the view keeps the paths of finished networks, and so reuses those
+    # whose videos are unchanged.
     return SettingsFile(name, file.values | {"datasets": datasets}).changed(
-        {"views": {view: {"dataset": name, "exclude_tests_of": name}}, "targets": {name: target}}
+        {"views": {name: {"dataset": name, "exclude_tests_of": name}}, "targets": {name: target}}
     )
 
 

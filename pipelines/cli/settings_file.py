@@ -8,6 +8,7 @@ from typing import ClassVar, Self
 
 from pipelines.io.atomic import write_text
 from pipelines.settings.sections import Section, merged
+from pipelines.upgrade.settings import FORMAT
 
 LOCK = Path(".snakemake/settings.lock")
 HEADER = """\
@@ -60,5 +61,6 @@ class SettingsFile:
 
         if self.values != self.read(self.name).values:
             # Block style, so that users can append keys.
-            text = yaml.safe_dump(self.values, allow_unicode=True, sort_keys=False)
+            values = {"format": FORMAT, **self.values}
+            text = yaml.safe_dump(values, allow_unicode=True, sort_keys=False)
             write_text(self.path, HEADER.format(command=self.command) + self.advice() + text)

@@ -45,7 +45,7 @@ class FeatureClusters(Config):
     # Maximum number of iterations, from the authors' video_cluster code.
     num_iterations: Count = 20
     init: KmeansStart = "k-means++"  # Centroid initialisation.
-    # Legacy (0.3), ignored: small problems use scikit-learn, and large ones PyTorch.
+    # Ignored, but hashed: small problems use scikit-learn, and large ones PyTorch.
     method: KmeansMethod = "faiss"
     num_restarts: Count = 1  # Number of initialisations; the lowest inertia wins.
 
@@ -70,7 +70,7 @@ class ReclusteringConfig(Config):
     num_iterations: Count = 20
     # Centroid initialisation. Random is faiss's default; k-means++ takes hours at K = 6000.
     init: KmeansStart = "random"
-    # Legacy (0.3), ignored.
+    # Ignored, but hashed.
     method: KmeansMethod = "faiss"
 
 

@@ -19,7 +19,6 @@ from pipelines.cli.extract_inputs import find_videos
 from pipelines.cli.extract_settings import (
     dataset_name,
     save_settings,
-    saved_value,
 )
 from pipelines.cli.main import build_parser, main
 from pipelines.data import catalog
@@ -233,16 +232,6 @@ def test_only_videos_whose_flow_is_lost_are_named(tmp_path, monkeypatch):
     output = extract_flow(tmp_path, "videos", "--method", "tvl1")
     assert "fast (1 of 7" in output
     assert "slow" not in output
-    Path("videos_extract.yaml").unlink()  # Its finished results are found again.
-    save_settings("videos_extract", Path("videos"), 2, {})
-    assert saved_value("videos_extract", "motion.flow.source") == "tvl1"
-    save_settings("new_extract", Path("new"), 2, {})
-    assert saved_value("new_extract", "motion.flow.source") == "tvl1-dis"
-    save_settings("videos_extract", Path("videos"), 2, {"motion.flow.source": None})  # as in 0.14
-    save_settings("second_extract", Path("second"), 2, {})
-    assert saved_value("second_extract", "motion.flow.source") == "tvl1"
-    for name in ("new", "second"):
-        Path(f"{name}_extract.yaml").unlink()
     assert "fast (" not in extract_flow(tmp_path, "videos", "--method", "tvl1-dis")
 
 

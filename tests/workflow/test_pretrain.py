@@ -176,9 +176,10 @@ def test_edits_of_the_target_are_kept(folder):
     edits = {"targets": {name: {"preset": "gpu"}}}
     file.changed(edits | {"datasets": {f"{name}_labelled": {"splits": ["a", "b"]}}}).save()
 
-    target, _ = read_file(videos, "mosi", None, "").resolved()
+    edited = read_file(videos, "mosi", None, "")
 
-    assert (target["preset"], target["splits"]) == ("gpu", ["a"])
+    target, _ = edited.resolved()
+    assert (edited.values["presets"][target["preset"]]["base"], target["splits"]) == ("gpu", ["a"])
     file.changed({"presets": {f"{name}_few_videos": {"clips": {"num_frames": 4}}}}).save()
     with pytest.raises(ConfigError, match=r"clips\.num_frames"):
         read_file(videos, "mosi", None, "")

@@ -13,6 +13,7 @@ from pipelines.cli.settings_file import LOCK
 from pipelines.io.system import lock
 from pipelines.runner.offline import read_quietly
 from pipelines.settings.config_file import read_config_file
+from pipelines.upgrade.formats import NewerFormatError
 
 pytestmark = pytest.mark.slow
 
@@ -151,6 +152,18 @@ def test_a_newer_file_does_not_replace_the_method_of_an_earlier_release(motion, 
         motion("flow videos -o out")
         assert "motion.flow.source: tvl1." in caplog.text
     assert saved_value("videos_extract", "motion.flow.source") == "tvl1-dis"
+
+
+def test_a_newer_record_is_refused_and_stays(motion):
+    motion("frames videos -o out")
+    record = next(Path("out").rglob("*.settings"))
+    newer = record.read_text().replace('"format":1', '"format":2')
+    record.write_text(newer)
+
+    with pytest.raises(NewerFormatError):
+        motion("frames videos -o out")
+
+    assert record.read_text() == newer
 
 
 def test_unpacking_lets_other_commands_run(motion):

@@ -1,6 +1,5 @@
 """The settings file of `motion pretrain`: schedules, edits, photos and files of release 0.14."""
 
-import logging
 import os
 import random
 from pathlib import Path
@@ -15,7 +14,6 @@ from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.pretrain_inputs import find_inputs
 from pipelines.cli.pretrain_schedules import MIN_EPOCHS, trainings_of
 from pipelines.cli.pretrain_settings import SettingsFile, fitted, for_few_videos, read_file
-from pipelines.costs.work import TypicalVideo
 from pipelines.data.catalog import remark_on_other_files
 from pipelines.io.errors import ConfigError
 from pipelines.plan.exports import export_network
@@ -27,7 +25,6 @@ from tests.papers import ROOT
 from tests.unit.plan.test_edits import other_value
 
 NAME, VIDEOS = "videos_pretrain", Videos(Path("videos"), {})
-CLIP, RECORDING = TypicalVideo(250, 25, 24, 32), TypicalVideo(90_000, 25, 24, 32)
 
 
 @pytest.fixture(autouse=True)
@@ -41,7 +38,7 @@ def folder(tmp_path, monkeypatch):
 def after_a_run(method, num_clips, preset="", labelled=None):
     file = read_file(VIDEOS, method, labelled, preset)
     file = for_few_videos(file, method, num_clips)[0]
-    file = fitted(file, num_clips, 40) if file.is_fitted else file
+    file = fitted(file, num_clips, 40)
     file.save()
     return file
 
@@ -60,7 +57,9 @@ def write_released_file(base):
         "presets": {NAME: {"base": base, "frames": {"max_frames": None}}},
         "targets": {NAME: {"preset": NAME}},
     }
-    Path(f"{NAME}.yaml").write_text(yaml.safe_dump(values))
+    Path(f"{NAME}.yaml").write_text(
+        "# Settings of `motion pretrain`, which keeps your values\n" + yaml.safe_dump(values)
+    )
 
 
 @pytest.mark.slow
@@ -92,7 +91,7 @@ def test_a_lengthened_schedule_keeps_its_shape_and_an_edited_one_its_length(capl
 
     file = after_a_run("video_la_idt", 200)
     edited = trainings(file, "video_la_idt", 200)[1]
-    pretrain_notices.check_lengths(file, [edited], [CLIP])
+    pretrain_notices.check_lengths([edited])
 
     schedule = lengthened.recipe.schedule
     assert (lengthened.num_steps, schedule.length, schedule.drops) == (3000, 3840, (3072, 3648))
@@ -110,18 +109,6 @@ def test_drops_follow_a_length_in_another_unit_without_a_notice(caplog):
 
     assert trainings(file, "video_la_idt", 200)[1].recipe.schedule.drops == (16_000, 19_000)
     assert key not in caplog.text
-
-
-def test_a_released_file_learns_that_its_drops_stay(caplog):
-    write_released_file("paper")
-    edit({"pretraining.video_la_idt_fixed.schedule.length": 400})
-    file = after_a_run("video_la_idt", 240_000)
-
-    stages = trainings(file, "video_la_idt", 240_000)
-    pretrain_notices.check_lengths(file, stages, [CLIP])
-
-    assert stages[1].recipe.schedule.drops == (160, 190)
-    assert "[320, 380]" in caplog.text
 
 
 def test_a_length_in_steps_stays_in_steps_with_the_preset_gpu():
@@ -165,25 +152,33 @@ def test_an_edit_of_a_generated_value_is_named(caplog):
     assert key in caplog.text
 
 
-@pytest.mark.parametrize("base", ["gpu", "paper"])
-def test_a_released_file_keeps_its_schedule_and_learns_of_the_new_one(base, caplog):
+@pytest.mark.parametrize(
+    ("base", "num_clips"), [("gpu", 8), ("paper", 8), ("laptop_pretraining", 20_000)]
+)
+def test_the_short_schedule_of_a_released_file_is_lengthened(base, num_clips):
     write_released_file(base)
-    before = trainings(SettingsFile.read(NAME), "mosi", 3)
 
-    file = after_a_run("mosi", 3, base)
-    pretrain_notices.check_lengths(file, trainings(file, "mosi", 3), [RECORDING])
+    (training,) = trainings(after_a_run("mosi", num_clips), "mosi", num_clips)
 
-    assert trainings(file, "mosi", 3)[0].recipe == before[0].recipe
-    assert [record.levelno for record in caplog.records] == [logging.WARNING]
+    assert not training.is_short
 
 
-def test_a_released_file_may_start_its_schedule_on_a_large_folder(caplog):
+@pytest.mark.parametrize("method", ["mosi", "modist"])
+def test_a_released_file_with_a_long_enough_schedule_keeps_its_network(method):
     write_released_file("laptop_pretraining")
-    file = after_a_run("mosi", 20_000)
+    before, _ = planned(SettingsFile.read(NAME), method)
 
-    pretrain_notices.check_lengths(file, trainings(file, "mosi", 20_000), [CLIP])
+    assert planned(after_a_run(method, 600), method)[0] == before
 
-    assert "too short" in caplog.text
+
+def test_another_preset_of_the_target_is_fitted_too():
+    after_a_run("mosi", 8).changed({"targets": {NAME: {"preset": "paper"}}}).save()
+
+    first, second = (after_a_run("mosi", 8) for _ in range(2))
+
+    assert first == second
+    assert second.row("mosi").variant.preset.built_in == "paper"
+    assert not trainings(second, "mosi", 8)[0].is_short
 
 
 def planned(file, method):

@@ -1,0 +1,74 @@
+"""Configuration files, of which `motion train`, `extract` and `pretrain` write some.
+
+A generated file without `format` is recognised by its header. Any other file without it is
+handwritten, and so current, except that it may have keys that the manual once asked for.
+"""
+
+import re
+from typing import Any
+
+from pipelines.io.errors import ConfigError
+from pipelines.upgrade.formats import migrate
+
+Config = dict[str, Any]
+
+_HEADER = re.compile(r"^# Settings of `motion (extract|pretrain)`", re.MULTILINE)
+
+
+def _make_defaults_explicit(config: Config) -> Config:
+    """Format 0 to 1: write down the defaults of 0.13 and 0.14, except for those that were wrong."""
+    presets, datasets = _section(config, "presets"), _section(config, "datasets")
+    for name in presets.keys() & datasets.keys():
+        preset = _section(presets, name)
+        if str(name).endswith("_extract") and preset.get("base") == "paper":
+            _set_default(preset, ["motion", "flow", "source"], "tvl1")
+        if str(name).endswith("_pretrain") and f"{name}_fitted" not in presets:
+            _set_default(datasets, [name, "segment_seconds"], None)
+            # `gpu` has a classifier's schedules, which are too short to pretrain.
+            if preset.get("base") == "gpu" and not _has_length(preset):
+                preset["base"] = "gpu_pretraining"
+    return config
+
+
+MIGRATIONS = (_make_defaults_explicit,)
+FORMAT = len(MIGRATIONS)
+
+
+def upgrade_settings(path: object, config: Config, text: str = "") -> Config:
+    """Return a file's current values, without `format`. `text` is its source, with comments."""
+    config = dict(config)
+    stored_format = config.pop("format", 0 if _HEADER.search(text) else FORMAT)
+    if type(stored_format) is not int or stored_format < 0:
+        raise ConfigError(
+            f"{path}: expected the file's format number in `format`, found {stored_format!r}; "
+            "delete that line"
+        )
+    config = migrate(path, config, stored_format, MIGRATIONS)
+    # 0.4 to 0.15 appended this key to the config.yaml of a project of 0.1.
+    config.pop("legacy_motion", None)
+    if config.pop("legacy_recipes", None):
+        raise ConfigError(
+            f"{path}: `legacy_recipes: true` asks for the recipes of release 0.9, which differed "
+            "from the authors' code and no longer exist. Delete that line to train with the "
+            "corrected ones; the finished networks stay in their folders"
+        )
+    return config
+
+
+def _section(config: Config, key: str) -> Config:
+    """Return a mapping; {} for any other value, which the validation reports."""
+    section = config.get(key)
+    return section if isinstance(section, dict) else {}
+
+
+def _set_default(config: Config, keys: list[str], value: object) -> None:
+    first, *others = keys
+    if config.get(first) is None:
+        config[first] = {} if others else value
+    if others:
+        _set_default(_section(config, first), others, value)
+
+
+def _has_length(section: Config) -> bool:
+    """Return whether the user has set the length of a schedule."""
+    return "length" in section or any(_has_length(_section(section, key)) for key in section)

@@ -121,7 +121,7 @@ def _summary(evaluation: "Evaluation", training_date: str) -> Iterator[str]:
     if evaluation.skipped:
         yield f"Unreadable, and left out: {len(evaluation.skipped)}"
     if evaluation.num_trained_on is None:
-        yield "Training clips: unknown, since this model is from a release that recorded none"
+        yield "Training clips: unknown, since this model records none"
     else:
         yield (
             f"Training clips: {evaluation.num_trained_on} of these {num_clips} (the model is from "

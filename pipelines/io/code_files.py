@@ -139,7 +139,7 @@ def read_code(reference: str) -> Code:
             seen.add(imported)
             is_installed = imported.partition(".")[0] == installed
             imported_file = "" if is_installed else code.locate(imported, _is_file)
-            if imported_file and not _is_legacy_init(code, imported_file):
+            if imported_file and not _is_unhashed_init(code, imported_file):
                 waiting.append((imported, imported_file))
     return code
 
@@ -148,13 +148,13 @@ def _package_files(code: Code) -> list[str]:
     """Return the `__init__.py` files that are imported before a file."""
     inits = [f"{folder}/__init__.py" for folder in _parents(code.path)]
     if _is_dotted(code.path):
-        return [init for init in inits if _is_file(init) and not _is_legacy_init(code, init)]
+        return [init for init in inits if _is_file(init) and not _is_unhashed_init(code, init)]
     # Elsewhere, a file is a script unless it needs its package.
     return [*itertools.takewhile(_is_file, inits)] if code.imports_its_package else []
 
 
-def _is_legacy_init(code: Code, file: str) -> bool:
-    """Legacy (0.8): the empty `speed/__init__.py` of `speed/speed.py` is in no hash."""
+def _is_unhashed_init(code: Code, file: str) -> bool:
+    """Recognise the empty `speed/__init__.py` of `speed/speed.py`: release 0.15 omitted it."""
     top = code.path.partition("/")[0]
     is_beside = file == f"{top}/__init__.py" and code.path == f"{top}/{top}.py"
     return is_beside and not Path(file).read_bytes().strip()

@@ -19,7 +19,7 @@ FORMER = RESULTS / "former"
 # A version's folder is named by the time at which its job finished.
 VERSION_FORMAT, VERSION_PATTERN = "%Y-%m-%d_%H%M%S", "????-??-??_??????"
 # Files of a version beside the outputs. `INPUTS` has the digest of a job's whole inputs, and
-# `DIGEST` that of a training's own videos and labels. Legacy (0.12): all jobs wrote `DIGEST`.
+# `DIGEST` that of a training's own videos and labels.
 INPUTS, DIGEST, LOG, BENCHMARK = ".inputs", ".digest", ".log", ".benchmark"
 RECORDS = INPUTS, DIGEST
 

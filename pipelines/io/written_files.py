@@ -58,7 +58,7 @@ def has_signature(path: Path, signature: bytes) -> bool:
 def check_replaceable(path: Path, signature: bytes) -> None:
     """Apply `check_output` to an output of `write_files`, and refuse it too if it was edited.
 
-    Files of earlier releases, and copies, have no record, so their `signature` alone decides.
+    A copy has no record, so its `signature` alone decides.
     """
     check_closed(path)
     if origin_of(path) is not None:

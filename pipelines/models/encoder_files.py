@@ -68,7 +68,7 @@ def local_digests(encoder: str) -> list[str]:
     """Return digests of a local encoder's files; hub encoders are assumed not to change."""
     # Windows would sort paths without regard to case.
     files = sorted((path for path in Path(encoder).glob("*") if path.is_file()), key=str)
-    # macOS adds these files on its own. Legacy (0.3): elsewhere they are in finished jobs' hashes.
+    # macOS adds these files on its own. Elsewhere they are in the hashes of release 0.15.
     if sys.platform == "darwin":
         files = [path for path in files if not path.name.startswith(("._", ".DS_Store"))]
     return [f"{path.name} {sampled_digest(path)}" for path in files]

@@ -14,14 +14,14 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 @dataclass(frozen=True, eq=False)
 class Former:
-    """Annotates a new setting with the value that gives the behaviour of earlier releases.
+    """Annotates a new setting with the value that gives the behaviour without it.
 
     With that value the setting is not hashed, so finished jobs stay valid and interrupted trainings
     resume: `nesterov: Annotated[bool, Former(False)] = False`.
     """
 
     value: object
-    # Legacy (0.9): a setting of that release or earlier is always in the hash of a checkpoint.
+    # Whether release 0.15 hashed it into the name of a checkpoint's folder, even with that value.
     in_checkpoints: bool = False
 
 

@@ -23,7 +23,7 @@ def stamp_of_videos(skipped_tables: Iterable[Path]) -> dict[str, str]:
 def read_video_contents(index: Path) -> dict[str, str]:
     """Return a text that identifies each video's content, by id; {} if that is unknown."""
     contents = _read_contents(_input_tables(index))
-    recorded = read_stamp(index).get(KEY)  # Legacy (0.11): an index has none.
+    recorded = read_stamp(index).get(KEY)  # Release 0.15 also hashed the videos of one without it.
     if recorded and recorded != _digest(contents):
         return {}  # The videos were probed again, but not yet decoded.
     return contents

@@ -50,8 +50,8 @@ Modality = Literal["flow", "rgb"]
 LooksPrecision = Literal["int8", "float32"]
 # Frame height in px at which the default method computes motion.
 MOTION_HEIGHT = 60
-# Legacy (0.1): frame height in px for motion features, assumed if a file records none.
-LEGACY_MOTION_HEIGHT = 120
+# The value of `motion_height` that content hashes leave out.
+UNHASHED_MOTION_HEIGHT = 120
 
 
 def shorter_side(size: Size) -> int:

@@ -17,8 +17,7 @@ def short_side_px(video: Path) -> int:
 
 def on_small_frames(video: Path, trained_px: float, name: str = "") -> list[str]:
     """Warn of a video with at most half the shorter side of the smallest training video."""
-    # Legacy (0.5): models did not store their size.
-    needed_px = trained_px or MOTION_HEIGHT
+    needed_px = trained_px or MOTION_HEIGHT  # 0 is unknown, as for a published encoder.
     if not 0 < (side_px := short_side_px(video)) <= needed_px / 2:
         return []
     return [

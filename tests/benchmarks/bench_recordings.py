@@ -12,11 +12,12 @@ from unittest.mock import patch
 
 import av
 import cv2
+import numpy as np
 
 from pipelines.labs.annotations.timed_events import NOTHING
 from pipelines.labs.events import fit_detector, model_selection
 from pipelines.labs.events.detector import ENCODER
-from pipelines.labs.inference.event_member import EventsConfig
+from pipelines.labs.inference.event_member import VALIDATION, EventsConfig
 from pipelines.labs.inference.model import ModelConfig
 from pipelines.labs.inference.model_folder import write_model
 from pipelines.video.decoding import VideoReader
@@ -89,6 +90,7 @@ def model(name, rescores):
         raise RuntimeError("this model leaves something out, so its time would be too short")
     detector.rescorer = detector.rescorer if rescores else None
     arrays = detector.arrays() | {f"{ENCODER}{key}": one for key, one in encoder.weights.items()}
+    arrays[VALIDATION] = np.frombuffer(b"{}", np.uint8)
     member = EventsConfig(encoder=encoder.name, num_heads=encoder.num_heads)
     config = ModelConfig((*detector.classes, NOTHING), 1.0, (member,))
     folder = Path(f"{name} {rescores}")

@@ -106,6 +106,7 @@ def find_events(
     videos, folder = checked_paths(videos), None
     if not isinstance(model, Model):
         folder, model = Path(model), load_model(model, "cpu")
+    model.check_can_detect()
     recordings = _list_recordings(model, videos)
     search = describe_search(model, recordings, sensitivity, criterion)
     variable_table = VariableTable(variable_file, recordings) if variable_file else None

@@ -12,9 +12,8 @@ from pipelines.data.labelled_videos import LabelledVideos, read_labelled_videos,
 from pipelines.data.manifest import ProbedVideo, read_manifest
 from pipelines.data.select_source import read_source
 from pipelines.evaluation.prediction_store import PredictionRow, top1_percent, write_predictions
-from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, log, run
-from pipelines.io.features_store import FeatureStore, VideoFeatures, packed, read_features
+from pipelines.io.features_store import FeatureStore, VideoFeatures, read_features
 from pipelines.io.file_identity import digest_of
 from pipelines.io.scores import score_text
 from pipelines.labs.classifiers.feature_classifier import (
@@ -22,13 +21,14 @@ from pipelines.labs.classifiers.feature_classifier import (
     TrainedClassifier,
     TrainingVideos,
 )
+from pipelines.labs.classifiers.fit_store import write_fit
 from pipelines.labs.classifiers.methods import fit
 from pipelines.labs.classifiers.motion_match import COMPARISONS
 from pipelines.labs.classifiers.unlabelled_clips import ClipFolder, UnlabelledUse, screen
 from pipelines.labs.features.motion_grid import SHAPE
 from pipelines.settings.evaluation import ScoredRole
 from pipelines.settings.training import LabelsConfig, ValidationConfig
-from pipelines.settings.values import LEGACY_MOTION_HEIGHT
+from pipelines.settings.values import MOTION_HEIGHT
 
 ByVideo = dict[str, NDArray[np.floating]]  # features by video id
 
@@ -51,7 +51,7 @@ class ClassifyVideos(Arguments):
     # The encoder's input size, which the exported model must reproduce.
     encoder_frames: int | None = None
     encoder_px: int | None = None
-    motion_height: int = LEGACY_MOTION_HEIGHT  # Frame height for optical flow, in px.
+    motion_height: int = MOTION_HEIGHT  # Frame height for optical flow, in px.
     looks: Files = ()  # Appearance features of the labelled videos, if the method uses them.
     looks_encoder: Path | None = None  # Appearance encoder, which is included in the model.
     matches: Path | None = None  # Output of `compare_motion`.
@@ -129,8 +129,6 @@ def classify(
         [*unlabelled.values()],
         np.stack([looks[key] for key in videos.train]) if looks else None,
         _read_matches(args.matches, [*videos.train, *unlabelled]) if args.matches else None,
-        # Legacy (0.1): high spatial frequencies were compared too.
-        is_full_band=args.motion_height == LEGACY_MOTION_HEIGHT,
     )
     classifier = fit(args.method, training)
     predictions = _predict(args, classifier, videos, volumes, looks)
@@ -145,7 +143,8 @@ def classify(
     self_trained = arrays.get("motion.unlabelled_scores" if looks else "unlabelled_scores", ())
     stamp = args.stamp() | msgspec.structs.replace(use, num_used=len(self_trained)).as_stamp()
     metadata = {"method": args.method, "classes": msgspec.json.encode(videos.classes).decode()}
-    write_bytes(args.model, packed(arrays, stamp | metadata))
+    metadata["motion_height"] = str(args.motion_height)
+    write_fit(args.model, stamp | metadata, arrays)
     write_predictions(args.out, predictions, stamp, videos.classes)
     return classifier, videos, pool
 

@@ -16,7 +16,6 @@ from pipelines.io.features_store import read_features
 from pipelines.io.progress import Progress
 from pipelines.labs.classifiers import classify_videos, compare_motion
 from pipelines.labs.classifiers.run_list import write_run_list
-from pipelines.settings.values import LEGACY_MOTION_HEIGHT
 
 
 class Run(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -59,8 +58,7 @@ def main(args: LearnClassifiers) -> None:
                 parts = args.source_manifests, planned.source, source
                 select_source.main(select_source.SelectSource(*parts, tested=(args.manifest,)))
                 files |= {"source": source, "source_features": args.source_features}
-                if planned.settings["motion_height"] != LEGACY_MOTION_HEIGHT:
-                    files["matches"] = compared_motion()
+                files["matches"] = compared_motion()
             if planned.sees_looks:
                 files |= {"looks": args.looks, "looks_encoder": args.looks_encoder}
             arguments = filled(classify_videos.ClassifyVideos, planned.settings | files)

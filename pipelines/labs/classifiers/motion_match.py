@@ -71,7 +71,7 @@ def references_of(parts: FloatArray, mixture: FloatArray, is_full_band: bool = F
         parts: One temporal crop from `in_parts`: (N, 8 time bins, 12 rows, 16 columns, 16 flow and
             edge directions).
         mixture: See `References`; it is passed through.
-        is_full_band: Legacy (0.1): whether to keep the high spatial frequencies.
+        is_full_band: Whether to keep the high spatial frequencies, as models of release 0.1 need.
     """
     spectra = _spectra(parts, is_full_band)
     waves = [np.concatenate([spectrum.real, spectrum.imag], axis=1) for spectrum in spectra]
@@ -85,13 +85,8 @@ class Compared:
     `matches` holds precomputed correlations without and with mirroring, (P, 2, C - 1, V, V).
     """
 
-    def __init__(
-        self,
-        videos: Sequence[FloatArray],
-        matches: FloatArray | None = None,
-        is_full_band: bool = False,
-    ) -> None:
-        self._views, self._has_short_waves = by_view(videos), is_full_band
+    def __init__(self, videos: Sequence[FloatArray], matches: FloatArray | None = None) -> None:
+        self._views = by_view(videos)
         self._matches: Sequence[FloatArray | None] = [None] * len(self._views)
         if matches is not None:
             self._matches = [*matches.reshape(len(self._views), 2, -1, *matches.shape[-2:])]
@@ -108,7 +103,7 @@ class Compared:
             mixtures = mixture(query_volumes), mixture(reference_volumes)
             if all_matches is None:
                 (parts,) = in_parts(np.stack(reference_volumes))
-                videos = references_of(parts, mixtures[1], self._has_short_waves)
+                videos = references_of(parts, mixtures[1])
                 matches = both_matches(query_volumes, videos)
             else:
                 matches = all_matches[:, :, queries][..., references]

@@ -28,7 +28,6 @@ from pipelines.labs.classifiers.feature_classifier import (
 )
 from pipelines.labs.classifiers.motion_match import (
     MOTION_MOVED,
-    NUM_PARTS,
     Compared,
     References,
     in_parts,
@@ -44,7 +43,7 @@ log = logging.getLogger(__name__)
 RIDGES = (0.01, 0.05, 0.2)
 NUM_FOLDS = 5
 # Default inverse temperature ("sharpness" in stored models), and the centre of the calibration
-# prior. Legacy (0.1) models and models without held-out videos use it uncalibrated.
+# prior. Models without held-out videos use it uncalibrated.
 DEFAULT_LOGIT_SCALE = 5.0
 # Rounds of self-training.
 NUM_ROUNDS = 3
@@ -125,13 +124,12 @@ class SimilarityClassifier:
     weights: FloatArray  # (P * C, N, K)
     is_mirrored: bool
     logit_scale: float
-    is_full_band: bool = False
-    # Legacy: models of versions 0.1 and 0.2 lack the following fields.
-    supervised: SupervisedRidge | None = None  # for novelty detection
+    supervised: SupervisedRidge  # for novelty detection
     threshold: float | None = None  # novelty threshold when used without appearance
     # Out-of-fold scores (U, K) of the last U references, which are unlabelled. Scoring them
     # directly would only confirm their pseudo-labels.
     unlabelled_scores: FloatArray | None = None
+    is_full_band: bool = False  # see `references_of`
 
     @cached_property
     def _references(self) -> list[References]:
@@ -153,9 +151,7 @@ class SimilarityClassifier:
         Unlabelled videos that resemble no labelled one are ignored.
         """
         rng = np.random.default_rng(videos.seed)
-        compared = Compared(
-            [*videos.features, *videos.unlabelled], videos.matches, videos.is_full_band
-        )
+        compared = Compared([*videos.features, *videos.unlabelled], videos.matches)
         labelled = balanced_sample(np.arange(len(videos.labels)), videos.labels, MAX_VIDEOS, rng)
         labels, recordings = videos.labels[labelled], np.array(videos.groups)[labelled]
         num, truth = len(labelled), np.eye(videos.num_classes)[labels]
@@ -189,7 +185,6 @@ class SimilarityClassifier:
             weights.astype(np.float32),
             choice.is_mirrored,
             logit_scale,
-            videos.is_full_band,
             supervised,
             threshold,
             pool_scores.astype(np.float32) if len(pool) else None,
@@ -208,8 +203,7 @@ class SimilarityClassifier:
             similarities([view], references, self.is_mirrored)
             for view, references in zip(views, self._references, strict=False)
         ]
-        # Legacy (0.1): models have no weights for the last similarity (direction co-occurrence).
-        kernels = _kernel(np.concatenate(similar))[: len(self.weights)]
+        kernels = _kernel(np.concatenate(similar))
         scores, parts = _scores(kernels, self.weights), in_parts(views[:1])[0, 0]
         if self.unlabelled_scores is not None:
             first = len(self.volumes) - len(self.unlabelled_scores)
@@ -222,21 +216,20 @@ class SimilarityClassifier:
         return Score(
             _softmax(scores, self.logit_scale)[0].astype(np.float32),
             unit(np.sqrt(coarse).ravel()),
-            self.logit_scale * self.supervised.familiarity(kernels)[0] if self.supervised else None,
+            self.logit_scale * self.supervised.familiarity(kernels)[0],
         )
 
     def arrays(self) -> dict[str, NDArray[np.generic]]:
-        supervised = self.supervised._asdict() if self.supervised else {}
         arrays = {
             "known": self.volumes,
             "mixture": self.mixtures,
             "weights": self.weights,
             "is_mirrored": [self.is_mirrored],
             "sharpness": [self.logit_scale],
-            "long_waves": None if self.is_full_band else [True],
+            "long_waves": [not self.is_full_band],
             "least_familiarity": None if self.threshold is None else [self.threshold],
             "unlabelled_scores": self.unlabelled_scores,
-            **{f"supervised.{name}": array for name, array in supervised.items()},
+            **{f"supervised.{name}": array for name, array in self.supervised._asdict().items()},
         }
         return {name: np.asarray(array) for name, array in arrays.items() if array is not None}
 
@@ -244,20 +237,16 @@ class SimilarityClassifier:
     def restore(
         cls, arrays: Mapping[str, NDArray[Any]], num_classes: int
     ) -> "SimilarityClassifier":
-        # Legacy (0.1): models have only the full-frame view.
-        volumes = arrays["known"].reshape(len(arrays["known"]), -1, NUM_PARTS, *SHAPE[1:])
-        mixtures = np.asarray(arrays.get("mixture", np.zeros((len(volumes), 4))), np.float32)
-        supervised = below("supervised.", arrays)
         return cls(
-            np.asarray(volumes, np.float16),
-            mixtures.reshape(*volumes.shape[:2], -1),
+            np.asarray(arrays["known"], np.float16),
+            np.asarray(arrays["mixture"], np.float32),
             arrays["weights"].astype(np.float32),
             bool(arrays["is_mirrored"][0]),
-            float(arrays.get("sharpness", [DEFAULT_LOGIT_SCALE])[0]),
-            "long_waves" not in arrays,
-            SupervisedRidge(**supervised) if supervised else None,
+            float(arrays["sharpness"][0]),
+            SupervisedRidge(**below("supervised.", arrays)),
             arrays["least_familiarity"].item() if "least_familiarity" in arrays else None,
             arrays.get("unlabelled_scores"),
+            is_full_band=not arrays["long_waves"][0],
         )
 
 

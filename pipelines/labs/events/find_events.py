@@ -53,11 +53,6 @@ from pipelines.video.pause_setting import read_pause_setting
 
 # For detection with a clip classifier: the window step, and the minimum probability of an event.
 PART_SECONDS, MIN_PROBABILITY = 0.5, 0.7
-FAULTY_RESCORER = (
-    "Release 0.14 or earlier trained this model on MPEG streams (.ts, .mts, .mpg), and missed the "
-    "beginning of their events, or all of it. The model may confuse its classes. Train it again "
-    "with `motion train FOLDER --force`, and search again."
-)
 
 log = logging.getLogger(__name__)
 
@@ -178,8 +173,6 @@ def search_recording(
         raise DatasetError("expected a time step that shows an animal, found none")
     timeline = read_timeline(Path(source.video))
     remarks = [*review.remarks, *_on_footage(detector, stored, source)]
-    if detector.has_faulty_rescorer:
-        remarks.append(FAULTY_RESCORER)
     searched = Searched(
         source.video,
         timeline.seconds,

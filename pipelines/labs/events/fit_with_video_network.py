@@ -7,12 +7,11 @@ from typing import NamedTuple, Self
 
 import msgspec
 import numpy as np
-from safetensors import SafetensorError, safe_open
+from safetensors import SafetensorError
 
 from pipelines.io.arrays import FloatArray
-from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import reading_artifact
-from pipelines.io.features_store import packed
+from pipelines.labs.classifiers.fit_store import read_fit, write_fit
 from pipelines.labs.events.detector import EventDetector
 from pipelines.labs.events.fit_detector import Fitted
 from pipelines.labs.events.model_selection import best_blend, best_smoothings
@@ -41,23 +40,18 @@ class FoldVideoNetwork(NamedTuple):
     graph: bytes  # ONNX, from inputs (steps, 24, 32, 8) to probabilities (steps, classes).
     classes: Sequence[str]  # JSON; the classes of all annotated recordings.
     held_out: Sequence[str]  # JSON; the recordings that it was not trained on.
-    has_timed_pairs: bool = False  # JSON; the setting `timed_pairs`. Release 0.7 lacks it.
+    has_timed_pairs: bool = False  # JSON; the setting `timed_pairs`.
 
     def write(self, path: Path, stamp: Mapping[str, str]) -> None:
         texts = {name: msgspec.json.encode(getattr(self, name)).decode() for name in _METADATA}
-        write_bytes(
-            path, packed({"graph": np.frombuffer(self.graph, np.uint8)}, {**stamp, **texts})
-        )
+        write_fit(path, {**stamp, **texts}, {"graph": np.frombuffer(self.graph, np.uint8)})
 
     @classmethod
     def read(cls, path: Path) -> Self:
-        with (
-            reading_artifact(path, "train_network", SafetensorError, KeyError),
-            safe_open(path, "numpy") as file,
-        ):
-            texts = {"has_timed_pairs": "false"} | file.metadata()
-            values = (msgspec.json.decode(texts[name]) for name in _METADATA)
-            return cls(file.get_tensor("graph").tobytes(), *values)
+        with reading_artifact(path, "train_network", SafetensorError, KeyError):
+            metadata, arrays = read_fit(path)
+            values = (msgspec.json.decode(metadata[name]) for name in _METADATA)
+            return cls(arrays["graph"].tobytes(), *values)
 
 
 _METADATA = FoldVideoNetwork._fields[1:]

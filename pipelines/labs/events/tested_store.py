@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 import msgspec
 
@@ -15,6 +15,10 @@ from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.tested_recordings import Tested, pairs_of
 from pipelines.labs.observations.metrics import Agreement
 from pipelines.labs.observations.validation import Validation
+from pipelines.upgrade.formats import migrate
+from pipelines.upgrade.models import RECORDS_MIGRATIONS
+
+Record = TypeVar("Record")
 
 
 class _Row(NamedTuple):
@@ -98,13 +102,18 @@ class TrackUse(msgspec.Struct):
     landmarks: Sequence[str] = ()
 
 
+def _read_record(tested: Path, name: str, record_type: type[Record]) -> Record:
+    stamp = dict(read_stamp(tested))
+    records = migrate(tested, stamp, int(stamp.get("format", 0)), RECORDS_MIGRATIONS)
+    return msgspec.json.decode(records[name], type=record_type)
+
+
 def read_track_use(tested: Path) -> TrackUse:
-    """Return the record in the metadata of `tested`; up to release 0.4 it is empty."""
-    return msgspec.json.decode(read_stamp(tested).get("track_use", "{}"), type=TrackUse)
+    return _read_record(tested, "track_use", TrackUse)
 
 
 def read_reviewed(tested: Path) -> list[str]:
-    return msgspec.json.decode(read_stamp(tested).get("reviewed", "[]"), type=list[str])
+    return _read_record(tested, "reviewed", list[str])
 
 
 def read_num_answers(tested: Path) -> int:
@@ -116,8 +125,7 @@ def read_validation(tested: Path) -> Validation:
     """Leave out the reviewed recordings, whose events are not independent of a model."""
     reviewed = read_reviewed(tested)
     pairs = [pair for pair in pairs_of(read_tested(tested)) if pair.video not in reviewed]
-    digests = msgspec.json.decode(read_stamp(tested).get("training_digests", "[]"), type=list[str])
-    return Validation(pairs, digests)
+    return Validation(pairs, _read_record(tested, "training_digests", list[str]))
 
 
 class Variant(NamedTuple):
@@ -130,7 +138,7 @@ class Variant(NamedTuple):
 
 
 def read_variants(tested: Path) -> list[Variant]:
-    return msgspec.json.decode(read_stamp(tested).get("variants", "[]"), type=list[Variant])
+    return _read_record(tested, "variants", list[Variant])
 
 
 def encode_records(
@@ -142,6 +150,7 @@ def encode_records(
 ) -> dict[str, str]:
     """Return the entries that a training adds to the file's stamp."""
     records = {
+        "format": len(RECORDS_MIGRATIONS),
         "track_use": track_use,
         "variants": variants,
         "training_digests": training_digests,

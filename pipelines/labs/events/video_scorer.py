@@ -135,7 +135,7 @@ class VideoScorer(NamedTuple):
     @classmethod
     def restore(cls, arrays: Arrays) -> Self:
         graphs = [arrays[name].tobytes() for name in sorted(arrays) if name.startswith("onnx")]
-        has_timed_pairs = bool(arrays.get("timed_pairs"))  # Legacy (0.7): it is missing.
+        has_timed_pairs = bool(arrays["timed_pairs"][0])
         return cls(
             graphs, arrays["outputs"].tolist(), has_timed_pairs, *map(float, arrays["shares"])
         )

@@ -10,7 +10,7 @@ from pipelines.io.features_store import CACHES
 from pipelines.labs.features.motion_crop import read_both
 from pipelines.labs.features.motion_grid import MOTION, SHAPE
 from pipelines.labs.features.motion_volume import are_few_frames, read_motion
-from pipelines.settings.values import LEGACY_MOTION_HEIGHT
+from pipelines.settings.values import MOTION_HEIGHT
 from pipelines.video.probed_files import ProbedFile, read_probed
 from pipelines.video.shards import VideoArguments, write_shard_features
 
@@ -22,7 +22,7 @@ NUM_FEATURES = int(np.prod(SHAPE[1:]))
 
 class DescribeMotion(VideoArguments):
     ids: frozenset[str]
-    motion_height: int = LEGACY_MOTION_HEIGHT  # Frame height for optical flow, in px.
+    motion_height: int = MOTION_HEIGHT  # Frame height for optical flow, in px.
     moving_part: bool = False  # Also extract the volume of the motion crop.
     threads: int = 1  # Number of videos processed in parallel.
 

@@ -65,10 +65,9 @@ def on_frame_rate(
     """Warn if a third of the rates at which a model sees a video are unlike those of training.
 
     A robust model, such as one with timed pairs, uses at most about `PAIR_RATE` frames per second.
-    A faster video shows it the same motion, so higher rates count as `PAIR_RATE`.
+    A faster video shows it the same motion, so higher rates count as `PAIR_RATE`. That is
+    also assumed if no training video could be measured.
     """
-    # Legacy (0.7): models did not store the frame rates of their training videos, so `trained` is
-    # None. Assume `PAIR_RATE`, the usual rate after subsampling.
     low, high = trained or (PAIR_RATE, PAIR_RATE)
     tolerance = ROBUST_TOLERANCE if is_robust else TOLERANCE
     if is_robust:

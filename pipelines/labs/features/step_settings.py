@@ -27,7 +27,7 @@ MIN_HIDDEN_SHARE = 0.05
 
 
 class StepSettings(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
-    """The defaults are the settings of models from releases 0.2 and 0.3."""
+    """Stored models and content hashes omit the defaults, so these must never change."""
 
     step_seconds: float = STEP_SECONDS  # length of a time step
     keypoints: Skeleton = NO_KEYPOINTS  # pass them to `read_crops`
@@ -36,7 +36,7 @@ class StepSettings(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkno
     uses_video: bool = True  # False for a model of keypoints alone
     is_for_network: bool = False  # `video_network_inputs` instead of `step_features`
     has_timed_pairs: bool = False  # of `video_network_inputs`; see the setting `timed_pairs`
-    drops_stray_points: bool = False  # legacy (0.11): from 1 s on, also without a warning
+    drops_stray_points: bool = False  # from 1 s on, without a warning; in models of release 0.11
     drops_stray_runs: bool = False  # see `stray_points`
 
 

@@ -70,7 +70,7 @@ class StepSource(msgspec.Struct, frozen=True):
                 closing(VideoContainer(video, is_header_only=True)) as file,
             ):
                 seconds, fps = file.num_declared / file.fps, file.fps
-                if file.has_empty_entries:  # Legacy (0.14): its features have stretched times.
+                if file.has_empty_entries:  # Release 0.14 stored features with stretched times.
                     content += f" at {fps}"
                 if file.can_skip_frames and steps.uses_video:
                     num_parts = min(max(1, round(seconds / PART_SECONDS)), MAX_PARTS)

@@ -42,9 +42,9 @@ class TrainingTracks(NamedTuple):
     shortest: FloatArray  # (P, P), see `Survey.proportions`
     longest: FloatArray
     is_in_pixels: FloatArray  # (recordings,), 1 or 0
-    # (recordings, P, 3), see `Survey.sides`. None in 2D; legacy (0.9): not stored.
+    # (recordings, P, 3), see `Survey.sides`. None in 2D, or if unknown.
     sides: FloatArray | None = None
-    # (animals of all recordings, 2, lags), see `estimate_jitter`. Legacy (0.10): not stored.
+    # (animals of all recordings, 2, lags), see `estimate_jitter`. None if unknown.
     jitter: FloatArray | None = None
     added_jitter: FloatArray | None = None  # (1,) what noise augmentation covers, if any
 
@@ -92,9 +92,9 @@ def review_tracks(
 ) -> TrackReview:
     """Check a new recording's keypoints against those that a model was trained on.
 
-    Without `training`, as for models of release 0.4, it is unknown whether a keypoint that is never
-    seen was ever seen in training, so that is only a warning. `is_each` tells whether the animals
-    are classified separately.
+    Without `training`, it is unknown whether a keypoint that is never seen was ever seen in
+    training, so that is only a warning. `is_each` tells whether the animals are classified
+    separately.
     """
     survey, names = survey_keypoints(tracks, video), steps.keypoints.names
     if not names or not {*names} <= {*survey.header.skeleton.names}:

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from pipelines.io.arrays import Arrays, below
 from pipelines.io.errors import ConfigError
 from pipelines.labs.classifiers.feature_classifier import Score, unit
-from pipelines.labs.events.detector import ENCODER, EXACT_SEEKS, EventDetector
+from pipelines.labs.events.detector import ENCODER, EventDetector
 from pipelines.labs.features.appearance import ImageEncoder
 from pipelines.labs.features.motion_volume import frame_size, open_motion
 from pipelines.labs.features.step_features import step_motion
@@ -21,10 +21,8 @@ from pipelines.labs.tracks.tracks import CropMode
 from pipelines.settings.values import MOTION_HEIGHT
 from pipelines.video.decoding import VideoReader
 
-# The array with the JSON of a `Validation`. Legacy (0.8): not stored.
+# The array with the JSON of a `Validation`.
 VALIDATION = "validation"
-# Extensions of MPEG transport and program streams.
-MPEG_STREAMS = {"m2p", "m2t", "m2ts", "mod", "mpe", "mpeg", "mpg", "mts", "tod", "ts", "vob"}
 
 
 class EventsConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="events"):
@@ -53,30 +51,11 @@ class Events(Member):
             config,
             replace(config, frame_size=EventsConfig().frame_size, step_seconds=self._step_seconds),
         )
-        self.validation_json = bytes(arrays.get(VALIDATION, b"{}"))
-        if EXACT_SEEKS not in arrays:
-            self._check_legacy_rescorer()
+        self.validation_json = bytes(arrays[VALIDATION])
         self.units = dict(config.units)
         self.cutting = config.cutting
         encoder = ImageEncoder(config.encoder, "", config.num_heads, below(ENCODER, arrays))
         self.encoder = encoder if config.encoder else None
-
-    def _check_legacy_rescorer(self) -> None:
-        """Flag a re-scorer that was trained on MPEG streams, and drop it if it lacks a class.
-
-        Legacy (0.14): seeks in these landed up to a keyframe interval late, so it saw only the end
-        of an event, or nothing of it.
-        """
-        detector, rescorer = self.detector, self.detector.rescorer
-        if not rescorer:
-            return
-        from pipelines.labs.observations.validation import Validation  # slow to load
-
-        pairs = msgspec.json.decode(self.validation_json, type=Validation).pairs
-        if any(Path(pair.video).suffix[1:].lower() in MPEG_STREAMS for pair in pairs):
-            detector.has_faulty_rescorer = True
-            if rescorer.supervised and len({*rescorer.supervised.labels}) < len(detector.classes):
-                detector.rescorer = None
 
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
         if not self.detector.step_settings.uses_video:

@@ -7,13 +7,13 @@ from statistics import median
 
 import msgspec
 import numpy as np
-import safetensors.numpy
 
 from pipelines.io.command import Arguments, Output, run
 from pipelines.io.scores import score_text
 from pipelines.labs.annotations.search_record import Validity
 from pipelines.labs.annotations.skipped import skipped_notes
 from pipelines.labs.annotations.timed_events import NOTHING
+from pipelines.labs.classifiers.fit_store import read_fit
 from pipelines.labs.events.detector import EventDetector
 from pipelines.labs.events.feature_sets import PLACES
 from pipelines.labs.events.tested_recordings import (
@@ -57,14 +57,12 @@ class ExportFinder(Arguments):
 
 
 def main(args: ExportFinder) -> None:
-    with safetensors.safe_open(args.finder, "numpy") as weights:
-        metadata = weights.metadata()
+    metadata, arrays = read_fit(args.finder)
     classes = msgspec.json.decode(metadata["classes"], type=tuple[str, ...])
     settings = {
         name: metadata[name] for name in ("cutting", "encoder", "num_heads") if name in metadata
     }
     tested = read_tested(args.tested)
-    arrays = safetensors.numpy.load(args.finder.read_bytes())
     detector = EventDetector.restore(arrays, classes)
     settings["step_seconds"] = detector.step_settings.step_seconds
     units = units_of(tested, args.cells, args.independent, args.folds)

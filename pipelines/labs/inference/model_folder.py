@@ -5,7 +5,9 @@
 - `README.md`: the model card, with training data, accuracy, usage and this package's version.
 """
 
-from collections.abc import Sequence
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -20,11 +22,15 @@ from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.file_identity import digest_of, file_digest
 from pipelines.io.provenance import WRITTEN_BY, written_by
+from pipelines.io.system import command_line
 from pipelines.io.written_files import check_output
 from pipelines.labs.inference.members import NetworkConfig
 from pipelines.labs.inference.model import DIGEST_LENGTH, Model, ModelConfig
 from pipelines.labs.inference.paths import MODEL_CONFIG, check_model
 from pipelines.labs.inference.student_member import StudentMember
+from pipelines.upgrade.faulty_models import find_fault
+from pipelines.upgrade.formats import migrate
+from pipelines.upgrade.models import FOLDER_MIGRATIONS, check_folder_format
 
 if TYPE_CHECKING:
     from pipelines.labs.inference.trained_run import TrainedRun
@@ -45,6 +51,7 @@ def load_model(path: str | Path, device: str | None = None, backbone: str | None
     Raises:
         ConfigError: If there is no model at `path`.
         ContractError: If the model is damaged.
+        PipelineError: If its format is newer than this package.
 
     Examples:
         >>> model = load_model("results/mine_model")  # doctest: +SKIP
@@ -61,8 +68,9 @@ def load_model(path: str | Path, device: str | None = None, backbone: str | None
         config, arrays = joined([read_run(folder)])
     networks = [member for member in config.members if isinstance(member, NetworkConfig)]
     shapes = {one.backbone: (one.clips.num_frames, one.clips.crop_px) for one in networks}
+    fault = find_fault(arrays)
     with allowing_backbone(backbone, shapes):
-        return Model(config, arrays, device)
+        return Model(config, arrays, device, fault and _refusal(folder, fault))
 
 
 def student_of(model: Model, path: Path) -> tuple[Path, StudentMember]:
@@ -122,6 +130,7 @@ def check_model_output(folder: Path) -> None:
     """Raise a ConfigError if `write_model` would replace files that belong to no model."""
     if folder.is_file():
         raise ConfigError(f"-o: expected a folder for the model, found the file {folder}")
+    check_folder_format(folder)
     for name in (CONFIG, WEIGHTS, CARD, ONNX):
         check_output(folder / name, _belongs_to_model)
 
@@ -157,7 +166,8 @@ def write_model(folder: Path, config: ModelConfig, arrays: Arrays, card: str) ->
     write_bytes(folder / CARD, f"{card}\n{written_by()}\n".encode())
     write_bytes(folder / WEIGHTS, weights)
     config = msgspec.structs.replace(config, weights_sha256=digest_of(weights))
-    text = msgspec.json.format(msgspec.json.encode(config), indent=2)
+    fields = {"format": len(FOLDER_MIGRATIONS), **msgspec.structs.asdict(config)}
+    text = msgspec.json.format(msgspec.json.encode(fields), indent=2)
     write_bytes(folder / CONFIG, text + b"\n")
 
 
@@ -168,20 +178,44 @@ def packed(arrays: Arrays) -> bytes:
 
 
 def _read(folder: Path) -> tuple[ModelConfig, dict[str, NDArray[Any]]]:
-    try:
-        config = msgspec.json.decode((folder / CONFIG).read_bytes(), type=ModelConfig)
-    except msgspec.DecodeError as error:
-        raise ContractError(
-            f"{folder / CONFIG}: {error}; it is damaged or was written by another version; "
-            "export the model again"
-        ) from error
+    check_folder_format(folder)
+    path = folder / CONFIG
+    with _explaining_damage(path):
+        config = msgspec.json.decode(path.read_bytes(), type=dict[str, Any])
+        stored_format, stored_digest = config.pop("format", 0), config["weights_sha256"]
     try:
         digest = file_digest(folder / WEIGHTS)
     except FileNotFoundError as error:
         raise ContractError(f"{folder}: {WEIGHTS} is missing; copy the whole folder") from error
-    if digest != config.weights_sha256:
+    if digest != stored_digest:
         raise ContractError(
             f"{folder / WEIGHTS} is damaged or belongs to another {CONFIG}; copy the whole folder "
             "or export the model again"
         )
-    return config, safetensors.numpy.load_file(folder / WEIGHTS)
+    arrays = safetensors.numpy.load_file(folder / WEIGHTS)
+    with _explaining_damage(path):
+        config, arrays = migrate(path, (config, arrays), stored_format, FOLDER_MIGRATIONS)
+        return msgspec.json.decode(msgspec.json.encode(config), type=ModelConfig), arrays
+
+
+@contextmanager
+def _explaining_damage(path: Path) -> Iterator[None]:
+    try:
+        yield
+    except (msgspec.DecodeError, KeyError, TypeError) as error:
+        raise ContractError(f"{path} is damaged ({error!r}); export the model again") from error
+
+
+def _refusal(folder: Path, fault: str) -> str:
+    """Explain why a model must not detect events, with the command that trains it again."""
+    import yaml
+
+    model = Path(os.path.normpath(folder.absolute()))  # results/ may be a link to another disk
+    project, name = model.parent.parent, model.name.removesuffix("_model")
+    advice = "In the project that trained it, run `motion train FOLDER` on its training folder"
+    with suppress(OSError, KeyError, TypeError, yaml.YAMLError):  # It may be a copy.
+        settings = yaml.safe_load((project / f"{name}.yaml").read_bytes())
+        root = Path(settings["datasets"][name]["root"]).expanduser()
+        options = [] if (project / root).resolve().name == name else ["--name", name]
+        advice = f"In {project}, run `{command_line(['motion', 'train', root, *options])}`"
+    return f"{folder} can't detect events: {fault}. {advice}, and use the new model"

@@ -33,6 +33,7 @@ class SearchRecording(Arguments):
 def main(args: SearchRecording) -> None:
     """Store the detections, or why the recording can't be used, so that the others go on."""
     ensemble = load_model(args.model.parent, "cpu")
+    ensemble.check_can_detect()
     (model,) = ensemble.members
     assert isinstance(model, Events)
     _check_features_fit(args, model)

@@ -48,7 +48,7 @@ class StudentConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag
     teacher_sha256: str  # `weights_sha256` of its target's model; empty if that is not its teacher
     weight: float = 1.0  # this member's weight in the ensemble average
     has_timed_pairs: bool = False  # see the setting `timed_pairs`
-    frame_rates: RateRange | None = None  # of the training clips; unknown up to release 0.7
+    frame_rates: RateRange | None = None  # of the training clips; None if unknown
 
 
 def _gap_seconds(clip_seconds: float) -> float:

@@ -1,7 +1,7 @@
 """Reconstruct a model from the artifacts of a run, and write its model card.
 
-Every artifact's stamp records its settings and inputs. A run of any earlier release can therefore
-be read without its configuration file, as long as it is still in its project folder.
+Every artifact's stamp records its settings and inputs. A run can therefore be read without its
+configuration file, as long as it is still in its project folder.
 """
 
 import json
@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 import numpy as np
 import pandas as pd
-import safetensors.numpy
 from msgspec.structs import replace
 
 from pipelines.data.labelled_videos import read_labelled_videos
@@ -33,6 +32,7 @@ from pipelines.io.parquet import read_stamp
 from pipelines.io.scores import score_text
 from pipelines.labs.annotations.timed_events import BACKGROUND
 from pipelines.labs.classifiers.familiarity import MAX_REJECTED
+from pipelines.labs.classifiers.fit_store import read_fit
 from pipelines.labs.datasets.scene_groups import is_divided, lack_groups
 from pipelines.labs.features.appearance import read_encoder
 from pipelines.labs.features.motion_volume import frame_size
@@ -52,7 +52,7 @@ from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.evaluation import ViewsConfig
 from pipelines.settings.methods import as_built, method_name
 from pipelines.settings.training import LabelsConfig
-from pipelines.settings.values import LEGACY_MOTION_HEIGHT
+from pipelines.upgrade.models import frames_settings, tested_digest
 
 # PyTorch takes seconds to import, and default models don't need it.
 if TYPE_CHECKING:
@@ -126,7 +126,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     if any(file.suffix == ".pt" for file in _inputs(project, test_stamp)):
         fit = _read_network(path, project, tested, retrained)
     elif tested.with_suffix(".safetensors").is_file():
-        fit = _read_feature_classifier(project, tested, retrained, folder.parts[-3])
+        fit = _read_feature_classifier(project, tested, retrained)
     else:
         raise ConfigError(
             f"{path}: this method stores no model that can be applied to other videos"
@@ -202,18 +202,14 @@ def _read_network(path: Path, project: Path, tested: Path, retrained: Path | Non
     )
 
 
-def _read_feature_classifier(
-    project: Path, tested: Path, retrained: Path | None, folder_method: str
-) -> _Fit:
+def _read_feature_classifier(project: Path, tested: Path, retrained: Path | None) -> _Fit:
     stamp, file = read_stamp(tested), retrained or tested.with_suffix(".safetensors")
-    weights, inputs = safetensors.numpy.load(file.read_bytes()), _inputs(project, stamp)
+    (metadata, weights), inputs = read_fit(file), _inputs(project, stamp)
     calibration = {
         name: weights[name].item() for name in ("power", "least_familiarity") if name in weights
     }
     looks = next((path for path in inputs if path.name == ENCODER_FILE), None)
-    # A student's teacher is in the default method's folder, whichever method was selected.
-    method = json.loads(stamp["config"]).get("method", folder_method)
-    members, published = _of_features(method, weights, stamp["config"], project, looks)
+    members, published = _of_features(metadata, weights, project, looks)
     return _Fit(read_class_names(tested), members, published, file, inputs, stamp, **calibration)
 
 
@@ -245,17 +241,14 @@ def _find_network(path: Path, tested: Path, test_stamp: Mapping[str, str]) -> tu
     network = path / "model.pt" if path.is_dir() else path
     if network.suffix != ".pt" or not network.is_file():
         return tested, True
-    digest = test_stamp.get("model_digest")
-    if digest is None and tested.is_file():  # Legacy (0.11): a test has only its network's path.
-        digest = file_digest(tested)
-    return network, file_digest(network) == digest
+    return network, file_digest(network) == tested_digest(test_stamp, tested)
 
 
 def _of_features(
-    method: str, weights: Arrays, settings: str, project: Path, looks: Path | None
+    metadata: Mapping[str, str], weights: Arrays, project: Path, looks: Path | None
 ) -> tuple[list[TrainedMember], tuple[StartingWeights, ...]]:
     """Return the members of a feature classifier, and the published weights that they use."""
-    config = json.loads(settings)
+    method, config = metadata["method"], json.loads(metadata["config"])
     if encoder := config.get("encoder"):
         # An absolute path lets the model load from any working directory.
         folder = project / encoder
@@ -265,8 +258,7 @@ def _of_features(
             probe = replace(probe, encoder=str(folder), encoder_digest=weights_digest(folder))
         member = TrainedMember(probe, weights)
         return [member], (StartingWeights(encoder, "", licence(encoder)),)
-    height = config.get("motion_height", LEGACY_MOTION_HEIGHT)
-    return members_of_features(method, weights, height, looks)
+    return members_of_features(method, weights, int(metadata["motion_height"]), looks)
 
 
 def members_of_features(
@@ -275,9 +267,7 @@ def members_of_features(
     """Return the motion member, and the appearance member if `looks` is an encoder's file."""
     arrays = weights if looks is None else below("motion.", weights)
     has_crop = uses_motion_crop(arrays)
-    motion = MotionConfig(
-        method, frame_size(motion_height), moving_part=has_crop, shared_pictures=has_crop
-    )
+    motion = MotionConfig(method, frame_size(motion_height), moving_part=has_crop)
     if looks is None:
         return [TrainedMember(motion, weights)], ()
     share = weights["looks_share"].item()
@@ -322,8 +312,7 @@ def _network(
     return NetworkConfig(
         backbone=model.meta.backbone,
         architecture=architecture(model.meta.backbone),
-        # Legacy (0.1): the stamp holds only the `frames` section.
-        frames=msgspec.convert(decoded.get("frames", decoded), FramesConfig),
+        frames=msgspec.convert(frames_settings(decoded), FramesConfig),
         clips=msgspec.convert(config["clips"], ClipConfig),
         # Space the test clips evenly: random positions need a video id as seed.
         test=replace(test, placement="uniform"),

@@ -260,8 +260,9 @@ def ask_handlers(asking: Asking) -> dict[str, Handler]:
 def prepare(model_path: Path, options: CsvOptions, label: str = "") -> Asking:
     """Load the model and list a dataset's recordings; an empty `label` means the rarest class."""
     root = Path(options.root)
-    members = load_model(model_path, "cpu").members
-    model = next((member for member in members if isinstance(member, Events)), None)
+    ensemble = load_model(model_path, "cpu")
+    ensemble.check_can_detect()
+    model = next((member for member in ensemble.members if isinstance(member, Events)), None)
     if model is None:
         raise ConfigError(
             f"{model_path}: expected a model trained on recordings, found one trained on clips. "

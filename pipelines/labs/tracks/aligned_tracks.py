@@ -201,7 +201,7 @@ def _poses(
 
 
 def _is_absent(track: FloatArray, max_frames: int) -> BoolArray:
-    """Legacy (0.11): flag the long gaps between the poses of a track (F, keypoints, axes).
+    """Flag the long gaps between the poses of a track (F, keypoints, axes).
 
     In a short gap, a single point is probably a part of the occluded animal.
     """

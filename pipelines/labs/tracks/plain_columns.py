@@ -58,13 +58,13 @@ def plain_columns(titles: Sequence[str]) -> Columns:
     # Next to keypoints, `score` is SLEAP's score of the instance, which has no fixed range.
     of_rows = [] if of_points else [name for name in of_rows if name != "score"]
     used.update(of_points, of_rows, *(point.axes for point in points))
-    legacy = {
+    usual_confidences = {
         prefix + word
         for prefix in pairs
         for word in ("likelihood", "confidence", "conf", "p", "score")
     }
     return Columns(
-        points, of_rows, used, prefixes != pairs or bool({*of_points, *of_rows} - legacy)
+        points, of_rows, used, prefixes != pairs or bool({*of_points, *of_rows} - usual_confidences)
     )
 
 

@@ -7,7 +7,7 @@ from pipelines.labs.events.novelty import flicker
 from pipelines.labs.events.training_recordings import AnnotatedRecording
 from pipelines.labs.features.step_features import read_step_features
 from pipelines.labs.features.step_settings import StepSettings
-from pipelines.labs.inference.event_member import EventsConfig
+from pipelines.labs.inference.event_member import VALIDATION, EventsConfig
 from pipelines.labs.inference.model import ModelConfig
 from pipelines.labs.inference.model_folder import write_model
 from tests.systems.test_own_videos import write_video
@@ -25,6 +25,7 @@ def models(tmp_path_factory):
     detector = learn(recordings)
     detector.min_side_px, detector.max_flicker = 60, flicker([features])
     arrays = {f"0.{name}": array for name, array in detector.arrays().items()}
+    arrays[f"0.{VALIDATION}"] = np.frombuffer(b"{}", np.uint8)
     for mode in ("whole", "each"):
         config = ModelConfig(("jump", NOTHING), 4, (EventsConfig(cutting=mode),))
         write_model(folder / mode, config, arrays, "")

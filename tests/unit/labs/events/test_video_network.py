@@ -18,7 +18,6 @@ from pipelines.labs.events.training_set import TrainingSet
 from pipelines.labs.events.video_scorer import (
     CONTEXT_STEPS,
     VideoInputs,
-    VideoScorer,
     with_probabilities,
 )
 from pipelines.labs.features.step_features import read_step_features
@@ -234,13 +233,6 @@ def test_a_recording_is_scored_only_by_the_network_that_held_it_out(tmp_path, mo
     scored = fit_with_video_network.with_out_of_fold(one, [*map(FoldVideoNetwork.read, paths)])
 
     assert (scored.features["video_network"] == 2).all()
-
-
-def test_a_network_of_release_0_7_keeps_its_inputs():
-    arrays = VideoScorer([b"graph"], [0], has_timed_pairs=True).arrays()
-    assert VideoScorer.restore(arrays).has_timed_pairs
-    del arrays["timed_pairs"]
-    assert not VideoScorer.restore(arrays).has_timed_pairs
 
 
 def test_a_missing_last_step_gets_the_probabilities_before_it():

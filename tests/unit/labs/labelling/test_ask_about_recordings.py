@@ -14,7 +14,7 @@ from pipelines.labs.events.fit_detector import learn
 from pipelines.labs.events.training_recordings import AnnotatedRecording
 from pipelines.labs.features.step_features import read_step_features
 from pipelines.labs.features.step_settings import StepSettings
-from pipelines.labs.inference.event_member import EventsConfig
+from pipelines.labs.inference.event_member import VALIDATION, EventsConfig
 from pipelines.labs.inference.model import ModelConfig
 from pipelines.labs.inference.model_folder import write_model
 from pipelines.labs.labelling.ask_about_recordings import ask_handlers, prepare
@@ -44,6 +44,7 @@ def args(tmp_path, monkeypatch):
     (root / "annotations.csv").write_text("\n".join(rows))
     write_recording(root / "new.avi", 9, 13)
     arrays = {f"0.{name}": array for name, array in learn(marked).arrays().items()}
+    arrays[f"0.{VALIDATION}"] = np.frombuffer(b"{}", np.uint8)
     write_model(tmp_path / "model", ModelConfig((LABEL, NOTHING), 4, (EventsConfig(),)), arrays, "")
     return tmp_path / "model", CsvOptions(root=str(root))
 

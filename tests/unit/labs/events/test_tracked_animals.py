@@ -12,7 +12,7 @@ from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.events import learn_events
 from pipelines.labs.events.annotated_recordings import read_annotated_recordings, sources_of
-from pipelines.labs.features.step_settings import StepSettings
+from pipelines.labs.features.step_settings import StepSettings, choose_step_settings
 from pipelines.labs.features.step_supply import StepSupply
 from pipelines.labs.inference import export_finder
 from pipelines.labs.observations.compare_observers import compare, read_pairs
@@ -58,16 +58,19 @@ def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):
     Path("marked.json").write_bytes(msgspec.json.encode(recordings))
     tested, detector, page = Path("tested.parquet"), Path("finder.safetensors"), Path("page.html")
 
-    learn_events.main(
-        learn_events.LearnEvents(
-            dataset="flies",
-            root=root,
-            recordings=Path("marked.json"),
-            seed=0,
-            tested=tested,
-            model=detector,
+    step_sources = sources_of(root, recordings, choose_step_settings(root, recordings))
+    with StepSupply(step_sources, None, None, 1) as supply:
+        learn_events.main(
+            learn_events.LearnEvents(
+                dataset="flies",
+                root=root,
+                recordings=Path("marked.json"),
+                features=tuple(part for source in step_sources for part in supply.parts(source)),
+                seed=0,
+                tested=tested,
+                model=detector,
+            )
         )
-    )
     export_finder.main(export_finder.ExportFinder(detector, tested, Path("model")))
     build_recording_page.main(build_recording_page.BuildRecordingPage("flies", root, tested, page))
     main(build_parser().parse_args(["find", "model", "new", "-o", "found.csv"]))

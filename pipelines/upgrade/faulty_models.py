@@ -1,50 +1,60 @@
-"""Recognise stored detectors that are known to give wrong detections."""
+"""Recognise stored detectors that are known to give wrong detections.
+
+Up to 0.14, seeks in MPEG streams landed up to a keyframe interval late, so the re-scorer saw only
+the end of an event, or nothing of it.
+"""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path, PurePosixPath
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-import numpy as np
-from numpy.typing import NDArray
-
-from pipelines.upgrade.models import check_folder_format
+if TYPE_CHECKING:
+    from numpy.typing import NDArray
 
 # Extensions of MPEG transport and program streams.
 MPEG_STREAMS = {"m2p", "m2t", "m2ts", "mod", "mpe", "mpeg", "mpg", "mts", "tod", "ts", "vob"}
-# The small arrays that `find_fault` reads. A detector is the only member of its model.
-_ARRAYS = ("0.names.sharpness", "0.exact_seeks", "0.tier", "0.shares", "0.validation")
+LATE_SEEKS = (
+    "release 0.14 or earlier missed the beginning of events in MPEG streams (.ts, .mts, .mpg), so "
+    "the detector can confuse its classes"
+)
+_ARRAYS = ("names.sharpness", "exact_seeks", "tier", "shares")  # all that `_may_be_late` reads
 
 
-def find_fault(arrays: Mapping[str, NDArray[Any]]) -> str:
-    """Return why a model's detections are wrong, or "", from its arrays as they are stored.
-
-    Up to 0.14, seeks in MPEG streams landed up to a keyframe interval late, so the re-scorer saw
-    only the end of an event, or nothing of it. Models up to 0.8 don't name their recordings.
-    """
-    if "0.exact_seeks" in arrays or not {"0.names.sharpness", "0.validation"} <= arrays.keys():
-        return ""
-    # The re-scorer votes only among the classes of one tier, and with the weight of motion.
-    if np.bincount(arrays["0.tier"]).max() < 2 or not arrays["0.shares"][1]:
+def find_fault(arrays: Mapping[str, "NDArray[Any]"]) -> str:
+    """Return why a model's detections are wrong, or "". Up to 0.8, it names no recording."""
+    # A detector is the only member of its model.
+    if not _may_be_late({name: arrays[f"0.{name}"] for name in _ARRAYS if f"0.{name}" in arrays}):
         return ""
     pairs = json.loads(bytes(arrays["0.validation"])).get("pairs", ())
-    for annotations, _, _, _, video, *_ in pairs:
-        if annotations and PurePosixPath(video).suffix[1:].lower() in MPEG_STREAMS:
-            return (
-                f"release 0.14 or earlier trained it on MPEG streams, such as {video}, and missed "
-                "the beginning of their events, so it can confuse its classes"
-            )
-    return ""
+    annotated = (video for annotations, _, _, _, video, *_ in pairs if annotations)
+    return LATE_SEEKS if _has_mpeg_stream(annotated) else ""
 
 
-def read_fault(model: Path) -> str:
-    """Return `find_fault` of a model folder, without loading its weights; "" if it has none."""
+def had_late_seeks(weights: Path, tested: Path) -> bool:
+    """Return whether the outputs of a detector's training have that fault; read little of them."""
     from safetensors import SafetensorError, safe_open
 
-    check_folder_format(model)
     try:
-        with safe_open(model / "model.safetensors", "numpy") as file:
-            names = {*file.keys()}.intersection(_ARRAYS)
-            return find_fault({name: file.get_tensor(name) for name in names})
-    except (FileNotFoundError, SafetensorError):  # The job that reads a damaged file reports it.
-        return ""
+        with safe_open(weights, "numpy") as file:
+            arrays = {name: file.get_tensor(name) for name in {*file.keys()} & {*_ARRAYS}}
+    except SafetensorError:  # The job that reads a damaged file reports it.
+        return False
+    if not _may_be_late(arrays):
+        return False
+    import pyarrow.parquet as pq  # slow to load
+
+    rows = pq.read_table(tested, columns=["path", "kind"]).to_pylist()
+    return _has_mpeg_stream(row["path"] for row in rows if row["kind"] == "true")
+
+
+def _may_be_late(arrays: Mapping[str, "NDArray[Any]"]) -> bool:
+    if "exact_seeks" in arrays or "names.sharpness" not in arrays:
+        return False
+    # The re-scorer votes only among the classes of one tier, and with the weight of motion.
+    has_choice = len({*arrays["tier"].tolist()}) < len(arrays["tier"])
+    return has_choice and ("shares" not in arrays or bool(arrays["shares"][1]))
+
+
+def _has_mpeg_stream(videos: Iterable[str]) -> bool:
+    return any(PurePosixPath(video).suffix[1:].lower() in MPEG_STREAMS for video in videos)

@@ -6,7 +6,6 @@ The arrays of format 0 that lack nothing stay as they are. Exporting them again 
 
 import json
 from collections.abc import Mapping
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +13,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pipelines.io.file_identity import file_digest
-from pipelines.upgrade.formats import check_format
 
 Arrays = dict[str, NDArray[Any]]
 Folder = tuple[dict[str, Any], Arrays]  # config.json and model.safetensors
@@ -84,19 +82,13 @@ def _complete_detector(arrays: Arrays, prefix: str) -> Arrays:
 
 
 def _complete_records(stamp: dict[str, str]) -> dict[str, str]:
-    return {"track_use": "{}", "variants": "[]", "training_digests": "[]", "reviewed": "[]"} | stamp
+    lists = dict.fromkeys(("variants", "training_digests", "reviewed"), "[]")
+    return {"track_use": "{}", "num_answers": "0", **lists} | stamp
 
 
 FOLDER_MIGRATIONS = (_complete_folder,)
 FIT_MIGRATIONS = (_complete_fit,)
 RECORDS_MIGRATIONS = (_complete_records,)  # of the stamp of a detector's tested.parquet
-
-
-def check_folder_format(model: Path) -> None:
-    """Refuse a model folder of a newer format. A missing or damaged one is left to its reader."""
-    path = model / "config.json"
-    with suppress(OSError, ValueError, TypeError, KeyError):
-        check_format(path, json.loads(path.read_bytes())["format"], len(FOLDER_MIGRATIONS))
 
 
 def frames_settings(decoding_settings: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from pipelines.io.errors import ContractError
+from pipelines.upgrade.faulty_models import LATE_SEEKS, had_late_seeks
 
 Settings = Mapping[str, Any]
 
@@ -73,6 +74,11 @@ def _scored_answers(job: FinishedJob) -> bool:
     return has_answers and "num_answers" not in _read_stamp(job.outputs[0])
 
 
+def _had_late_seeks(job: FinishedJob) -> bool:
+    tested = job.outputs[0]
+    return had_late_seeks(tested.with_name("model.safetensors"), tested)
+
+
 def _shared_a_teacher(job: FinishedJob) -> bool:
     """Up to 0.15, that was UCF101's default. A user may still ask for it."""
     has_remark = "include test videos of the other splits" in job.outputs[0].read_text("utf-8")
@@ -100,6 +106,7 @@ WRONG_RESULTS = (
         _scored_answers,
         "release 0.12 or earlier scored the answers to `motion ask` as annotations",
     ),
+    WrongResult(("learn_events",), _had_late_seeks, LATE_SEEKS),
     WrongResult(
         ("build_table",),
         _shared_a_teacher,

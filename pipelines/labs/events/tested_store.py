@@ -104,7 +104,7 @@ class TrackUse(msgspec.Struct):
 
 def _read_record(tested: Path, name: str, record_type: type[Record]) -> Record:
     stamp = dict(read_stamp(tested))
-    records = migrate(tested, stamp, int(stamp.get("format", 0)), RECORDS_MIGRATIONS)
+    records = migrate(tested, stamp, int(stamp.get("records_format", 0)), RECORDS_MIGRATIONS)
     return msgspec.json.decode(records[name], type=record_type)
 
 
@@ -118,7 +118,7 @@ def read_reviewed(tested: Path) -> list[str]:
 
 def read_num_answers(tested: Path) -> int:
     """Return the number of answers to `motion ask` that were trained on."""
-    return int(read_stamp(tested).get("num_answers", 0))
+    return _read_record(tested, "num_answers", int)
 
 
 def read_validation(tested: Path) -> Validation:
@@ -150,7 +150,7 @@ def encode_records(
 ) -> dict[str, str]:
     """Return the entries that a training adds to the file's stamp."""
     records = {
-        "format": len(RECORDS_MIGRATIONS),
+        "records_format": len(RECORDS_MIGRATIONS),
         "track_use": track_use,
         "variants": variants,
         "training_digests": training_digests,

@@ -59,7 +59,7 @@ class ExportFinder(Arguments):
 def main(args: ExportFinder) -> None:
     metadata, arrays = read_fit(args.finder)
     classes = msgspec.json.decode(metadata["classes"], type=tuple[str, ...])
-    settings = {
+    settings: dict[str, object] = {
         name: metadata[name] for name in ("cutting", "encoder", "num_heads") if name in metadata
     }
     tested = read_tested(args.tested)

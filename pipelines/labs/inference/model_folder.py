@@ -29,8 +29,8 @@ from pipelines.labs.inference.model import DIGEST_LENGTH, Model, ModelConfig
 from pipelines.labs.inference.paths import MODEL_CONFIG, check_model
 from pipelines.labs.inference.student_member import StudentMember
 from pipelines.upgrade.faulty_models import find_fault
-from pipelines.upgrade.formats import migrate
-from pipelines.upgrade.models import FOLDER_MIGRATIONS, check_folder_format
+from pipelines.upgrade.formats import check_format, migrate
+from pipelines.upgrade.models import FOLDER_MIGRATIONS
 
 if TYPE_CHECKING:
     from pipelines.labs.inference.trained_run import TrainedRun
@@ -130,9 +130,16 @@ def check_model_output(folder: Path) -> None:
     """Raise a ConfigError if `write_model` would replace files that belong to no model."""
     if folder.is_file():
         raise ConfigError(f"-o: expected a folder for the model, found the file {folder}")
-    check_folder_format(folder)
+    _check_format(folder / CONFIG)
     for name in (CONFIG, WEIGHTS, CARD, ONNX):
         check_output(folder / name, _belongs_to_model)
+
+
+def _check_format(config: Path) -> None:
+    """Refuse a newer format before anything else, since its files may differ in any way."""
+    with suppress(OSError, msgspec.DecodeError, TypeError, KeyError):
+        stored_format = msgspec.json.decode(config.read_bytes())["format"]
+        check_format(config, stored_format, len(FOLDER_MIGRATIONS))
 
 
 def _belongs_to_model(path: Path) -> bool:
@@ -178,8 +185,8 @@ def packed(arrays: Arrays) -> bytes:
 
 
 def _read(folder: Path) -> tuple[ModelConfig, dict[str, NDArray[Any]]]:
-    check_folder_format(folder)
     path = folder / CONFIG
+    _check_format(path)
     with _explaining_damage(path):
         config = msgspec.json.decode(path.read_bytes(), type=dict[str, Any])
         stored_format, stored_digest = config.pop("format", 0), config["weights_sha256"]

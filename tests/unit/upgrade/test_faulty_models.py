@@ -3,54 +3,42 @@
 import msgspec
 import numpy as np
 import pytest
+import safetensors.numpy
 
 from pipelines.labs.annotations.timed_events import Event
-from pipelines.labs.observations.compare_observers import Pair
-from pipelines.labs.observations.validation import Validation
-from pipelines.upgrade.faulty_models import find_fault, read_fault
+from pipelines.labs.events import tested_recordings
+from pipelines.labs.events.tested_store import read_validation, write_tested
+from pipelines.upgrade.faulty_models import find_fault
+from pipelines.upgrade.wrong_results import FinishedJob, explain_wrong_result
 
-
-def validation(**num_events):
-    """The array for one recording of each extension."""
-    pairs = [
-        Pair([Event(1, 2, "jump")] * count, [], [(0, 9)], video=f"day.{extension}")
-        for extension, count in num_events.items()
-    ]
-    return np.frombuffer(msgspec.json.encode(Validation(pairs)), np.uint8)
-
-
-FAULTY = {
-    "0.names.sharpness": np.ones(1),
-    "0.tier": np.array([0, 1, 1]),
-    "0.shares": np.ones(2),
-    "0.validation": validation(mp4=1, MTS=1),
-}
-
-
-def test_the_reason_names_a_stream():
-    assert "day.MTS" in find_fault(FAULTY)
+RESCORED = {"names.sharpness": np.ones(1), "tier": np.array([0, 1, 1]), "shares": np.ones(2)}
+MIXED = {"a.mp4": 1, "b.MTS": 1}
 
 
 @pytest.mark.parametrize(
-    "changes",
+    ("num_events", "changes", "is_faulty"),
     [
-        {"0.exact_seeks": np.array([True])},
-        {"0.validation": validation(mp4=1)},
-        {"0.validation": validation(mp4=1, MTS=0)},
-        {"0.validation": np.frombuffer(b"{}", np.uint8)},
-        {"0.validation": None},
-        {"0.names.sharpness": None},
-        {"0.tier": np.array([0, 1, 2])},
-        {"0.shares": np.array([1.0, 0.0])},
+        (MIXED, {}, True),
+        ({"a.mp4": 1}, {}, False),
+        ({"a.mp4": 1, "b.MTS": 0}, {}, False),
+        (MIXED, {"exact_seeks": np.array([True])}, False),
+        (MIXED, {"names.sharpness": None}, False),
+        (MIXED, {"tier": np.array([0, 1, 2])}, False),
+        (MIXED, {"shares": np.array([1.0, 0.0])}, False),
     ],
 )
-def test_other_detectors_are_sound(changes):
-    arrays = {name: array for name, array in (FAULTY | changes).items() if array is not None}
-    assert not find_fault(arrays)
+def test_a_refused_model_has_an_outdated_training(tmp_path, num_events, changes, is_faulty):
+    arrays = {name: array for name, array in (RESCORED | changes).items() if array is not None}
+    tested, weights = tmp_path / "tested.parquet", tmp_path / "model.safetensors"
+    recordings = [
+        tested_recordings.Tested(video, 9, video, [Event(1, 2, "jump")] * count, [(0, 9)], [])
+        for video, count in num_events.items()
+    ]
+    write_tested(tested, recordings, {"num_answers": "0"})
+    safetensors.numpy.save_file(arrays, weights)
+    arrays["validation"] = np.frombuffer(msgspec.json.encode(read_validation(tested)), np.uint8)
 
+    fault = find_fault({f"0.{name}": array for name, array in arrays.items()})
 
-def test_a_missing_or_damaged_model_has_no_known_fault(tmp_path):
-    assert not read_fault(tmp_path / "missing")
-    (tmp_path / "config.json").write_text("{")
-    (tmp_path / "model.safetensors").write_text("damaged")
-    assert not read_fault(tmp_path)
+    assert bool(fault) == is_faulty
+    assert explain_wrong_result("learn_events", FinishedJob([tested, weights], dict)) == fault

@@ -21,7 +21,6 @@ from pipelines.labs.inference.members import MotionConfig
 from pipelines.labs.inference.model import MemberConfig, ModelConfig
 from pipelines.labs.inference.model_folder import check_model_output, load_model, write_model
 from pipelines.upgrade import models
-from pipelines.upgrade.faulty_models import read_fault
 from pipelines.upgrade.formats import NewerFormatError
 
 VOLUMES = np.random.default_rng(0).random((2, *SHAPE), np.float32)
@@ -95,7 +94,7 @@ def test_missing_records_of_a_cross_validation_are_empty(tmp_path):
     assert read_reviewed(tmp_path / "tested.parquet") == []
 
 
-@pytest.mark.parametrize("read", [load_model, read_fault, check_model_output])
+@pytest.mark.parametrize("read", [load_model, check_model_output])
 def test_a_newer_folder_is_refused(tmp_path, read):
     (tmp_path / "config.json").write_text('{"format": 99, "unknown": 1}')
     with pytest.raises(NewerFormatError):
@@ -105,7 +104,7 @@ def test_a_newer_folder_is_refused(tmp_path, read):
 def test_newer_results_are_refused(tmp_path):
     with pytest.raises(NewerFormatError):
         migrated_fit(tmp_path, {}, format="99")
-    write_tested(tmp_path / "tested.parquet", [], {"format": "99"})
+    write_tested(tmp_path / "tested.parquet", [], {"records_format": "99"})
     with pytest.raises(NewerFormatError):
         read_reviewed(tmp_path / "tested.parquet")
 
@@ -118,7 +117,7 @@ def test_other_fields_need_a_new_format(tmp_path, classifier):
     fields |= {"motion": classifier.arrays(), "detector": DETECTOR.arrays(), "records": records}
 
     assert write_folder(tmp_path, {})["format"] == len(models.FIT_MIGRATIONS) == 1
-    assert records["format"] == "1"
+    assert records["records_format"] == "1"
     assert {name: " ".join(sorted(names)) for name, names in fields.items()} == {
         "ModelConfig": "classes clip_seconds least_familiarity members min_side_px power "
         "training_date training_digests weights_sha256",
@@ -134,5 +133,5 @@ def test_other_fields_need_a_new_format(tmp_path, classifier):
         "supervised.shares supervised.weights weights",
         "detector": "longest_steps smoothing step_settings sureness tier video.onnx0 "
         "video.outputs video.shares video.timed_pairs",
-        "records": "format num_answers reviewed track_use training_digests variants",
+        "records": "num_answers records_format reviewed track_use training_digests variants",
     }

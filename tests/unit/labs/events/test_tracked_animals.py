@@ -59,7 +59,7 @@ def test_each_animal_gets_its_own_events(tmp_path, monkeypatch):
     tested, detector, page = Path("tested.parquet"), Path("finder.safetensors"), Path("page.html")
 
     step_sources = sources_of(root, recordings, choose_step_settings(root, recordings))
-    with StepSupply(step_sources, None, None, 1) as supply:
+    with StepSupply(step_sources, None, Path("results"), 1) as supply:
         learn_events.main(
             learn_events.LearnEvents(
                 dataset="flies",

@@ -19,13 +19,9 @@ from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 from pipelines.io.arrays import FloatArray, GrayArray
 from pipelines.io.threads import in_chunks, in_order
 from pipelines.labs.features import motion_windows
-from pipelines.labs.features.flow_histograms import (
-    NUM_COLUMNS,
-    NUM_DIRECTIONS,
-    NUM_ROWS,
-    cell_motion,
-)
+from pipelines.labs.features.flow_histograms import cell_motion
 from pipelines.labs.features.keypoint_features import keypoint_features
+from pipelines.labs.features.motion_grid import NUM_COLUMNS, NUM_DIRECTIONS, NUM_ROWS
 from pipelines.labs.features.motion_volume import frame_size, open_motion, usual_fps
 from pipelines.labs.features.motion_windows import (
     BLOCK_STEPS,

@@ -1,7 +1,6 @@
 """Features are extracted once, in parts, and again only if their inputs change."""
 
 import os
-import shutil
 from pathlib import Path
 
 import numpy as np
@@ -207,7 +206,6 @@ def test_clean_keeps_the_latest_features_of_existing_recordings_and_current_cach
     features(removed)
     removed.unlink()
     features(video)
-    shutil.copytree(RESULTS / "step_features", "scratch/events")
     for folder in RESULTS.glob("step_features/*"):
         os.utime(folder, (1, 1))
     features(video, encoder_with(1))

@@ -187,7 +187,6 @@ def _describe_table(listing: Listing) -> Iterator[str]:
             "is in two class folders must be removed from one"
         )
     if lack_groups([v.group for v in listing.videos if v.label and "test" in v.roles.values()]):
-        # The report says so too, but not one that an earlier release has written.
         yield (
             "its table names no recordings. If several clips come from one recording, the accuracy "
             "is too optimistic for new recordings. To group such clips by their content, delete "

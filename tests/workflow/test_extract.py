@@ -18,7 +18,7 @@ from pipelines.artifacts.image_folder import ImageFolder
 from pipelines.cli.extract_inputs import find_videos
 from pipelines.cli.extract_settings import (
     dataset_name,
-    save_settings,
+    updated_settings,
 )
 from pipelines.cli.main import build_parser, main
 from pipelines.data import catalog
@@ -31,6 +31,12 @@ from tests.unit.flow.test_reach import pan
 from tests.workflow.workspace import REPOSITORY, Workspace
 
 PAGE = (REPOSITORY / "docs/extract.md").read_text("utf-8")
+
+
+def save_settings(*arguments):
+    file = updated_settings(*arguments)
+    file.save()
+    return file.path
 
 
 def run_shown(folder, beginning):

@@ -69,7 +69,8 @@ class Pair(NamedTuple):
     video: str = ""
     subject: str = ""
     group: str = ""
-    unlabelled: Sequence[str] = ()  # legacy (0.9): stored with models; like an empty `narrower`
+    # Like an empty `narrower`. Models of release 0.15 store it, so their checksums need it.
+    unlabelled: Sequence[str] = ()
 
     def observed_for(self, label: str) -> Sequence[Span]:
         return () if label in self.unlabelled else self.narrower.get(label, self.observed)

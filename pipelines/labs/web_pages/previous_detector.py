@@ -30,7 +30,7 @@ def compare_with_previous(
         history = msgspec.json.decode(path.read_bytes(), type=list[Sequence[Tested]])
     except (FileNotFoundError, msgspec.DecodeError):
         history = []
-    # Compare as JSON: a field that an earlier release lacked is (), which does not equal [].
+    # Compare as JSON: an empty default is (), which does not equal [].
     previous = msgspec.json.encode(history[-1] if history else None)
     if msgspec.json.decode(previous) != msgspec.json.decode(current):
         history = [*history[-1:], tested]

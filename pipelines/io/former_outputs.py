@@ -125,14 +125,6 @@ class FormerOutputs:
                     remove_version(version)
 
 
-def is_exported_model(path: Path) -> bool:
-    """Return whether a path is the weights of a folder such as results/clips_model.
-
-    Stored embeddings can be searched only with their own model, so a replaced one is kept.
-    """
-    return path.stem == "model" and path.parent.parent == RESULTS
-
-
 def list_former_models(project: Path = Path()) -> list[Path]:
     """Return the weights of a project's exported models that were replaced."""
     return sorted((project / FORMER).glob(f"*/*/{VERSION_PATTERN}/model.*"))

@@ -45,6 +45,19 @@ def test_an_importing_workflow_uses_a_result(tmp_path):
     assert "Nothing to be done" in answer.stdout
 
 
+def test_an_importing_workflow_replaces_its_own_model(tmp_path):
+    work, model = importing(tmp_path), tmp_path / "results/mine/model.pt"
+    with (tmp_path / "Snakefile").open("a") as file:
+        file.write('rule fit:\n    output: "results/mine/model.pt"\n    shell: "touch {output}"\n')
+    model.parent.mkdir(parents=True)
+    model.write_text("former")
+
+    answer = work.execute(["snakemake", "fit", "--force", "--cores", "1"])
+
+    assert answer.returncode == 0, answer.stdout
+    assert not (tmp_path / "results/former").exists()
+
+
 def test_renamed_rules_plan_a_table_and_a_documented_path(tmp_path):
     asked = ["motion_mine_table5", "results/frames/smoke/demo_smoke/index.parquet"]
 

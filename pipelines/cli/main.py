@@ -218,6 +218,10 @@ def main(args: argparse.Namespace) -> None:
         _check_order(args)
         if not ("only_embeds" in args and only_embeds(args.model)):
             check_model(Path(args.model))
+        elif not Path(args.model).exists():  # a published encoder
+            from pipelines.io.user_cache import ensure_cache
+
+            ensure_cache("snakemake", Path())
         # Each video gets one thread; further OpenBLAS threads would only busy-wait.
         os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     apply_machine_options(args)

@@ -66,11 +66,12 @@ def size_to_fetch(model: str, name: str = "model.safetensors") -> int:
     """
     if _local_file(model, name):
         return 0
-    _check_cache()
     try:
-        return _remote_size(model, name)
+        size = _remote_size(model, name)
     except BusyHubError:  # It gets as many attempts again.
-        return _remote_size(model, name)
+        size = _remote_size(model, name)
+    _check_cache()
+    return size
 
 
 def _remote_size(model: str, name: str) -> int:

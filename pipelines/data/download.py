@@ -54,6 +54,8 @@ def download(
     `command` is the shell command that resumes the download, for error messages. `num_archives`
     limits how many archives are downloaded from each URL list in `source.archive_lists`.
     """
+    if not source.is_part and (root / "annotations/complete").is_dir():
+        raise ConfigError(f"{root} has only a part of Kinetics; choose another --root")
     if (root / STATE / FINISHED).exists() and not unfinished_marker(root) and not source.is_part:
         log.info(f"Nothing to download. To restore deleted files, empty the {STATE} folders.")
         return

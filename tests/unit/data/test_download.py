@@ -362,6 +362,13 @@ def test_a_complete_copy_needs_no_download(ucf101):
     assert not ucf101.requests
 
 
+def test_a_part_of_kinetics_does_not_pass_for_the_whole(kinetics):
+    motion("kinetics400_part", "--archives", "1")
+
+    with pytest.raises(ConfigError, match="--root"):
+        motion("kinetics400", "--root", SOURCES["kinetics400_part"].root)
+
+
 def test_a_finished_dataset_needs_no_server_and_no_record_of_its_archives(server):
     bring("data/hmdb51", {"hmdb51.zip": b"a", "run/a.avi": b"a", ".downloads/finished": b""})
 

@@ -23,6 +23,8 @@ def teacher_of(plan: Plan, target: str, split: str, seed: int, modality: str) ->
     """Return the name of a split's teacher network, such as ``demo.split1.flow.seed0``."""
     labels = plan.settings.targets[target]["teacher_labels"]
     dataset, name = labels["dataset"], split if labels["split"] == "same" else labels["split"]
+    if labels["split"] == "same" and len(splits := plan.datasets.splits(dataset)) == 1:
+        (name,) = splits  # Kinetics has one split for all of UCF101's.
     plan.datasets.check_split(f"targets.{target}.splits", plan.dataset(target), split)
     plan.datasets.check_split(f"targets.{target}.teacher_labels.split", dataset, name)
     return f"{dataset}.{name}.{modality}.seed{seed}"

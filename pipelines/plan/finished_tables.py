@@ -24,12 +24,11 @@ def with_finished(plan: Plan, run: RunConfig, *rows: tuple[str, str]) -> RunConf
     key = run.method, run.repeat(), Path(run.predictions).name
     candidates = (_finished_runs(plan, result).get((row, *key)) for result, row in rows)
     finished = next(filter(None, candidates), None)
-    if finished is None or finished.predictions == run.predictions:
-        return run
-    former = ADDRESS.findall(finished.predictions)[0]
-    if plan.stages.is_frozen:
+    if finished and plan.stages.is_frozen:
         return finished
-    plan.stages.replaced[ADDRESS.findall(run.predictions)[0]] = former
+    if finished and finished.predictions != run.predictions:
+        former = ADDRESS.findall(finished.predictions)[0]
+        plan.stages.replaced[ADDRESS.findall(run.predictions)[0]] = former
     return run
 
 

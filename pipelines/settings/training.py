@@ -187,12 +187,21 @@ class ScheduleConfig(Config):
                 f"{key_path}.warmup: expected less than length, which is {self.length}, found "
                 f"{self.warmup}: the learning rate would never be reached"
             )
-        are_early = 0 < max(self.drops, default=0) < self.length / 100
-        are_epochs = are_early or self.drops == EPOCHS_OF_DROPS
-        if self.unit == "steps" and self.decay == "step" and are_epochs:
+        if self.unit == "steps" and self.decay == "step" and self.drops == EPOCHS_OF_DROPS:
             raise ConfigError(
-                f"{key_path}.drops: expected step numbers, found the epochs {list(self.drops)}. "
-                "With `unit: steps`, give `drops`, `warmup` and `validate_every` in steps too"
+                f"{key_path}.drops: expected step numbers, found the default epochs "
+                f"{list(self.drops)}; set drops or choose another decay"
+            )
+
+    def check_inherited(self, key_path: str, built_in: "ScheduleConfig") -> None:
+        """Raise a ConfigError if an edit of `unit` would count the preset's epochs as steps."""
+        has_drops = self.decay == "step" and self.drops and self.drops == built_in.drops
+        has_warmup = self.warmup == built_in.warmup and self.warmup % 1
+        if (built_in.unit, self.unit) == ("epochs", "steps") and (has_drops or has_warmup):
+            raise ConfigError(
+                f"{key_path}: expected steps, found the preset's epochs in "
+                f"`{'drops' if has_drops else 'warmup'}`. With `unit: steps`, give `length`, "
+                "`drops`, `warmup` and `validate_every` in steps"
             )
 
 

@@ -203,5 +203,5 @@ def test_table_5_says_where_its_values_and_labels_come_from(make_plan, tmp_path)
 
     assert (rows["distinit"]["is_quoted"], rows["distinit"]["num_frames"]) == (True, 32)
     assert "VCOP" in rows["random"]["note"]
-    assert "ucf101.split1" in rows["mers"]["note"]
+    assert "teacher" not in rows["mers"]["note"]
     assert [rows[name]["source"] for name in ("random", "mars", "mers")] == ["", "", "ucf101"]

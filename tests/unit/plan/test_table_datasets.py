@@ -1,14 +1,18 @@
 """A table demands the datasets that its jobs read, and the manual lists them."""
 
 import re
+from contextlib import nullcontext
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from pipelines.io.errors import ConfigError
-from pipelines.plan import data
+from pipelines.plan import data, finished_tables
+from pipelines.plan.evaluation import teacher_of
 from pipelines.plan.stage import ADDRESS
 from pipelines.plan.tables import build_table
+from pipelines.tables.runs_store import RunConfig
 from tests.papers import ROOT, TARGETS, write_papers_datasets
 
 # The table `encoders` needs a published encoder.
@@ -70,3 +74,41 @@ def test_each_split_of_ucf101_has_its_own_teacher(
     teachers = [run["teacher_labels"] for run in row["runs"]]
     assert teachers == [f"ucf101.split{number}" for number in teacher_splits]
     assert row["teacher_split"] == shared_split
+
+
+def test_a_teacher_with_one_split_serves_all_splits(make_plan):
+    write_papers_datasets(Path("data"))
+    plan = make_plan(targets={"ucf101": {"teacher_labels": {"dataset": "kinetics400"}}})
+
+    assert teacher_of(plan, "ucf101", "split2", 0, "flow") == "kinetics400.split1.flow.seed0"
+
+
+@pytest.mark.parametrize(
+    ("schedule", "unit"),
+    [
+        ({"length": 100}, "epochs"),
+        ({"unit": "steps", "length": 900, "drops": [600], "warmup": 9}, "steps"),
+        ({"unit": "steps"}, None),
+        ({"unit": "steps", "length": 1500, "warmup": 9}, None),
+        ({"unit": "steps", "length": 900, "drops": [600]}, None),
+    ],
+)
+def test_epochs_are_never_counted_as_steps(make_plan, schedule, unit):
+    plan = make_plan(
+        presets={"modist_ssv2": {"evaluation": {"finetuning": {"schedule": schedule}}}}
+    )
+
+    with nullcontext() if unit else pytest.raises(ConfigError, match="epochs"):
+        training = plan.training("modist_ssv2", "evaluation.finetuning", "appearance")
+        assert training["recipe"]["schedule"]["unit"] == unit
+
+
+def test_a_frozen_run_keeps_the_teacher_that_it_had(make_plan, monkeypatch):
+    planned = RunConfig("mers", "split2", 0, "a/test.parquet", "", "", "ucf101.split2", "")
+    finished = msgspec.structs.replace(planned, teacher_labels="ucf101.split1")
+    stored = {("mers", "mers", planned.repeat(), "test.parquet"): finished}
+    monkeypatch.setattr(finished_tables, "_finished_runs", lambda plan, result: stored)
+    plan = make_plan()
+    plan.stages.is_frozen = True
+
+    assert finished_tables.with_finished(plan, planned, ("ucf101_table5", "mers")) == finished

@@ -105,7 +105,7 @@ class RaftNetwork(nn.Module):
 
 
 def import_ptlflow() -> ModuleType:
-    """Import ptlflow with faiss hidden; environments of releases up to 0.3 still contain it.
+    """Import ptlflow with faiss hidden, which a user's environment may contain.
 
     ptlflow 0.4.2 accesses a GPU class of faiss on import and only catches ImportError, while
     faiss-cpu raises AttributeError. The import takes many seconds, so call this only to run RAFT.

@@ -42,10 +42,10 @@ def had_late_seeks(weights: Path, tested: Path) -> bool:
         return False
     if not _may_be_late(arrays):
         return False
-    import pyarrow.parquet as pq  # slow to load
+    import pandas as pd  # slow to load
 
-    rows = pq.read_table(tested, columns=["path", "kind"]).to_pylist()
-    return _has_mpeg_stream(row["path"] for row in rows if row["kind"] == "true")
+    rows = pd.read_parquet(tested, columns=["path", "kind"])
+    return _has_mpeg_stream(rows["path"][rows["kind"] == "true"])
 
 
 def _may_be_late(arrays: Mapping[str, "NDArray[Any]"]) -> bool:

@@ -46,7 +46,7 @@ def upgrade_settings(path: object, config: Config, text: str = "") -> Config:
     config = migrate(path, config, stored_format, MIGRATIONS)
     # 0.4 to 0.15 appended this key to the config.yaml of a project of 0.1.
     config.pop("legacy_motion", None)
-    if config.pop("legacy_recipes", None):
+    if str(config.pop("legacy_recipes", "")).lower() == "true":  # --config gives text.
         raise ConfigError(
             f"{path}: `legacy_recipes: true` asks for the recipes of release 0.9, which differed "
             "from the authors' code and no longer exist. Delete that line to train with the "

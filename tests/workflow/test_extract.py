@@ -34,7 +34,7 @@ PAGE = (REPOSITORY / "docs/extract.md").read_text("utf-8")
 
 
 def save_settings(*arguments):
-    file = updated_settings(*arguments)
+    file = updated_settings(*arguments, None)
     file.save()
     return file.path
 

@@ -40,8 +40,7 @@ def project(tmp_path, monkeypatch):
     SOCKET.parent.mkdir()
     Path("pipelines").mkdir()
     Path("pipelines/io").symlink_to(ROOT / "pipelines/io")
-    for name in ("__init__.py", "moved.py"):
-        shutil.copy(ROOT / "pipelines" / name, "pipelines")
+    shutil.copy(ROOT / "pipelines/__init__.py", "pipelines")
     Path("pipelines/probe.py").write_text(PROBE)
     Path("pipelines/imported.py").write_text(IMPORTED.format(1))
 

@@ -116,6 +116,8 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     folder = (path if path.is_dir() else path.parent).resolve()
     tested = predictions_of(folder)
     project = next((item.parent for item in folder.parents if item.name == "results"), None)
+    if project is None and folder.is_relative_to(Path("results").resolve()):
+        project = Path.cwd()  # results/ links to a folder with another name.
     if project is None or not tested.is_file():
         raise ConfigError(
             f"{path}: expected a model folder, or a model.pt in its project's results with "

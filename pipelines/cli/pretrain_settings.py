@@ -146,7 +146,9 @@ def _new_file(name: str, folder: Path) -> SettingsFile:
 
 
 def _with_preset(file: SettingsFile, preset: str) -> SettingsFile:
-    name, base = file.name, PRETRAINING_PRESETS.get(preset, preset)
+    name = file.name
+    is_kept = file.values.get("presets", {}).get(name, {}).get("base") == preset
+    base = preset if is_kept else PRETRAINING_PRESETS.get(preset, preset)
     return file.changed({"presets": {name: {"base": base}}, "targets": {name: {"preset": name}}})
 
 

@@ -3,11 +3,13 @@
 from collections.abc import Container
 from pathlib import Path
 
+from pipelines.io.atomic import write_text
 from pipelines.io.errors import listed
-from pipelines.io.forcing import REQUESTS
+from pipelines.io.forcing import REQUESTS, request_path
 from pipelines.plan.job import Snakemake
 from pipelines.plan.rules import Rules
 from pipelines.runner.repeated_work import is_still_forced
+from pipelines.runner.reuse import JobVariables, RunJob
 from pipelines.upgrade.wrong_results import RULES, FinishedJob, explain_wrong_result
 
 
@@ -34,9 +36,20 @@ class OutdatedJobs:
             self._outputs_by_reason.setdefault(reason, set()).add(str(job.output[0]))
         return bool(reason)
 
+    def request_renewal(self) -> None:
+        """Force the wrong jobs until they finish, since a started job has no output to test."""
+        for output in set().union(*self._outputs_by_reason.values()):
+            write_text(request_path(output), output)
+
     def describe(self) -> str:
         """Return a line for each reason why stored results are wrong."""
         return "\n".join(
             f"Outdated, because {reason}: {listed(sorted(outputs), 3)}"
             for reason, outputs in self._outputs_by_reason.items()
         )
+
+
+def run_requested(run: RunJob, rule: Snakemake, job: JobVariables) -> None:
+    """Run a job that is never reused, and end its request."""
+    run(rule, job)
+    request_path(job["output"][0]).unlink(missing_ok=True)

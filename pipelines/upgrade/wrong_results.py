@@ -24,7 +24,7 @@ class FinishedJob(NamedTuple):
 
 
 class WrongResult(NamedTuple):
-    """`is_wrong` must be false once the job has run again, so the job must not reuse its output."""
+    """`is_wrong` must be false once the job has run again. That run reuses no former output."""
 
     rules: tuple[str, ...]
     is_wrong: Callable[[FinishedJob], bool]

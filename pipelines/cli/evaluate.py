@@ -50,13 +50,14 @@ def evaluate(
 
     Args:
         model: A model folder, or a loaded model.
-        clips: Folder with one subfolder per class, or with `annotations.csv`. All its labelled
-            clips are scored, whatever their splits. Nothing is written into it.
+        clips: Folder with one subfolder per class, or with `annotations.csv`. Its labelled
+            clips are scored, whatever their splits, unless the model was trained on them. Nothing
+            is written into it.
         out: File for each clip's label and prediction: .csv or .parquet.
 
     Raises:
-        PipelineError: If no readable clip has one of the model's classes, or if `out` is another
-            kind of file.
+        PipelineError: If no readable clip has one of the model's classes, if the model was
+            trained on all clips, or if `out` is another kind of file.
     """
     from pipelines.data.catalog import explain_permission_error
     from pipelines.labs.api.arguments import output_path
@@ -83,8 +84,6 @@ def evaluate(
     for remark in remarks:
         log.warning("%s", remark)
     evaluation = score_clips(model, labelled)
-    if evaluation.num_trained_on:
-        log.warning("The scores include training clips, so expect less on new clips")
     if out_path:
         write_class_table(out_path, evaluation.predictions)
     return evaluation
@@ -106,7 +105,7 @@ def _evaluate(args: argparse.Namespace) -> None:
 def _summary(evaluation: "Evaluation", training_date: str) -> Iterator[str]:
     from pipelines.labs.datasets.scene_groups import lack_groups
 
-    num_clips = len(evaluation.predictions)
+    num_clips = len(evaluation.predictions) - (evaluation.num_trained_on or 0)
     low, high = (score_text(100 * bound) for bound in evaluation.interval)
     yield (
         f"Accuracy: {_percent(evaluation.accuracy)} on {num_clips} clips (95 % confidence "
@@ -124,7 +123,7 @@ def _summary(evaluation: "Evaluation", training_date: str) -> Iterator[str]:
         yield "Training clips: unknown, since this model records none"
     else:
         yield (
-            f"Training clips: {evaluation.num_trained_on} of these {num_clips} (the model is from "
+            f"Training clips, left out: {evaluation.num_trained_on} (the model is from "
             f"{training_date})"
         )
 

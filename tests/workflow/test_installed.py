@@ -155,9 +155,9 @@ def test_the_small_installation_trains_and_uses_a_model(core, full, motion, make
     assert predicted.returncode == 0, predicted.stdout
     assert len(predicted.stdout.splitlines()) == 2
     # The model was refitted with the test clips.
-    assert (
-        "2 of these 2" in motion(core, "evaluate", "results/clips_1_model", "Clips 1/test").stdout
-    )
+    assert motion(core, "evaluate", "results/clips_1_model", "Clips 1/test").returncode
+    make_video(study / "new/kick/1.avi", num_frames=24, seed=9)
+    assert "on 1 clips" in motion(core, "evaluate", "results/clips_1_model", "new").stdout
     (study / "labels.csv").write_text("video,label\nClips 1/test/kick/3.avi,hug & kiss\n")
     labelled = motion(core, "label", "labels.csv", "--into", "Clips 1")
     assert labelled.returncode == 0, labelled.stdout

@@ -2,7 +2,7 @@
 
 import logging
 from collections.abc import Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import fmean
@@ -11,7 +11,7 @@ import pandas as pd
 from sklearn.metrics import precision_recall_fscore_support
 
 from pipelines.evaluation.metrics import score_tests
-from pipelines.io.errors import DatasetError, MachineError, listed
+from pipelines.io.errors import DatasetError, MachineError, UnreadableVideoError, listed
 from pipelines.io.progress import Progress
 from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.datasets.clip_labels import LabelledClip
@@ -26,7 +26,7 @@ log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, eq=False)
 class Evaluation:
-    """A model's scores on labelled clips. All shares are between 0 and 1.
+    """A model's scores on the labelled clips that it was not trained on. Shares are 0 to 1.
 
     Attributes:
         accuracy: Share of correct predictions. A rejected clip counts as an error.
@@ -34,14 +34,14 @@ class Evaluation:
         closest_accuracy: Accuracy if rejected clips get their closest class, as in the report.
         rejected_share: Share of the clips that were rejected as out of distribution.
         unknown_classes: Labels that the model lacks. Their clips count as errors.
-        num_trained_on: Number of clips that are copies of the model's labelled training clips;
-            None if the model does not record those.
+        num_trained_on: Number of clips that are in no score, as copies of the model's labelled
+            training clips; None if the model does not record those.
         by_class: `precision`, `recall`, `f1` and `clips` of each true or predicted class.
             Undefined values are 0, as in scikit-learn.
         confusion: Number of clips by true class (row) and predicted class (column). The last
             column is `(rejected)`.
         predictions: The table of `motion predict`, with each clip's `label`, `group` and
-            `trained_on`.
+            `trained_on`. It has the training clips too.
         skipped: The reason for each unreadable clip, by its path. These are in no score.
     """
 
@@ -58,34 +58,46 @@ class Evaluation:
 
 
 def score_clips(model: Model, clips: Sequence[LabelledClip]) -> Evaluation:
-    by_clip, skipped = _predict(model, _match_classes(clips, model.classes))
-    labels = [clip.label for clip in by_clip]
-    digests = [_digest(clip.path) for clip in by_clip]
+    """Score the clips that the model was not trained on."""
+    clips, training_digests = _match_classes(clips, model.classes), {*model.config.training_digests}
+    digests = {clip: _digest(clip.path) for clip in clips}
+    trained_on = {clip for clip in clips if digests[clip] in training_digests}
+    _check_new_clips([clip for clip in clips if digests[clip]], trained_on)
+    by_clip, skipped = _predict(model, clips)
+    _check_new_clips([*by_clip], trained_on)
     columns: dict[str, Sequence[object]] = {
-        "label": labels,
+        "label": [clip.label for clip in by_clip],
         "group": [clip.group for clip in by_clip],
     }
-    num_trained_on = None
-    if training_digests := {*model.config.training_digests}:
-        columns["trained_on"] = [digest in training_digests for digest in digests]
-        num_trained_on = columns["trained_on"].count(True)
-    table = class_table([*by_clip.values()], columns)
+    if training_digests:
+        columns["trained_on"] = [clip in trained_on for clip in by_clip]
+    predictions = class_table([*by_clip.values()], columns)
+    scored = {clip: row for clip, row in by_clip.items() if clip not in trained_on}
+    table = predictions[[clip in scored for clip in by_clip]]
     is_correct = table["predicted"] == table["label"]
-    recordings = [clip.group or digest for clip, digest in zip(by_clip, digests, strict=True)]
-    score = score_tests(is_correct.tolist(), recordings)
+    score = score_tests(is_correct.tolist(), [clip.group or digests[clip] for clip in scored])
     by_class, confusion = _class_scores(table)
     return Evaluation(
         accuracy=float(is_correct.mean()),
         interval=(float(score.low) / 100, float(score.high) / 100),
-        closest_accuracy=fmean(row.predicted == clip.label for clip, row in by_clip.items()),
-        rejected_share=fmean(row.is_unfamiliar for row in by_clip.values()),
-        unknown_classes=tuple(sorted({*labels} - {*model.classes})),
-        num_trained_on=num_trained_on,
+        closest_accuracy=fmean(row.predicted == clip.label for clip, row in scored.items()),
+        rejected_share=fmean(row.is_unfamiliar for row in scored.values()),
+        unknown_classes=tuple(sorted({*table["label"]} - {*model.classes})),
+        num_trained_on=len(by_clip) - len(scored) if training_digests else None,
         by_class=by_class,
         confusion=confusion,
-        predictions=table,
+        predictions=predictions,
         skipped=skipped,
     )
+
+
+def _check_new_clips(readable: Sequence[LabelledClip], trained_on: set[LabelledClip]) -> None:
+    if readable and trained_on.issuperset(readable):
+        raise DatasetError(
+            f"expected clips that the model was not trained on, found only {len(readable)} of its "
+            "training clips. Give a folder with new clips; the training's report and the model's "
+            "README.md have its accuracy on held-out clips"
+        )
 
 
 def _match_classes(clips: Sequence[LabelledClip], classes: Sequence[str]) -> list[LabelledClip]:
@@ -131,8 +143,10 @@ def _predict(
 
 
 def _digest(path: Path) -> str:
-    with closing(VideoContainer(path)) as video:
+    """Return "" for an unreadable clip, which the prediction reports."""
+    with suppress(UnreadableVideoError), closing(VideoContainer(path)) as video:
         return video.checksum()[:DIGEST_LENGTH]
+    return ""
 
 
 def _class_scores(table: pd.DataFrame) -> tuple[pd.DataFrame, pd.DataFrame]:

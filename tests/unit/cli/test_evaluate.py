@@ -162,6 +162,13 @@ def test_training_clips_are_known_by_content_and_one_class_suffices(add):
     assert result.predictions["trained_on"].tolist() == [False, True]
     assert (result.num_trained_on, result.unknown_classes) == (1, ())
     assert [*result.skipped] == ["clips/Kick/3.avi"]
+    assert result.confusion.to_numpy().sum() == 1
+
+    Path("clips/Kick/2.avi").replace("clips/Kick/1.avi")
+    with pytest.raises(PipelineError, match="not trained on"):
+        evaluate(model, "clips")
+    add("Kick/2")  # a new clip with a training clip's name
+    assert evaluate(model, "clips").predictions["trained_on"].tolist() == [True, False]
 
 
 @pytest.mark.slow

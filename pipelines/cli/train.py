@@ -71,7 +71,7 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
         metavar="COLUMN",
         help="recordings that share a value of this column are held out together in "
         "cross-validation: subject, a variable of the annotations, or boris_observation (default: "
-        "that of the last run, or else an event table's group)",
+        "that of the last run, or else the independent units)",
     )
     add_independent(parser, "that of the folds")
     parser.add_argument("--name", help="name of the results (default: the folder's name)")
@@ -124,7 +124,7 @@ def train(
             cross-validation favours that, and alone is the fast model `results/NAME_fast`.
         tiers: Names of the ELAN tiers to read; * is a wildcard. They are saved in `NAME.yaml`.
         independent: For recordings, the column of the independent units, as in `time_budget`. It is
-            saved too, and changing it trains nothing again.
+            saved too, and forms the folds unless `folds` does.
         folds: For recordings, the column that cross-validation holds out: `subject`, a variable of
             the annotations, or `boris_observation`. It is saved too; other folds train again.
 

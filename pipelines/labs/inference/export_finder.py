@@ -53,7 +53,7 @@ class ExportFinder(Arguments):
     model: Output
     cells: tuple[Cell, ...] = ()  # the subjects and variables that `tested` lacks
     independent: str = ""  # the column of the independent units
-    folds: str = ""  # the column that formed the folds, if the user chose one
+    folds: str = ""  # the column that formed the folds, unless it is the group or the video
 
 
 def main(args: ExportFinder) -> None:

@@ -1,6 +1,7 @@
 """The columns of a training's annotations that can name its folds and independent units."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -12,12 +13,21 @@ from pipelines.labs.observations.independence import (
     SUBJECT,
     VIDEO,
     Cell,
+    Units,
     check_column,
     find_units,
     is_placeholder,
     list_columns,
     list_observation_cells,
 )
+
+
+class Folds(NamedTuple):
+    """The training recordings, in the groups that cross-validation holds out."""
+
+    recordings: list[Recording]
+    column: str  # that formed the groups; "" if the annotations name them, or each is one video
+    warnings: list[str]
 
 
 def list_extra_cells(dataset: AnnotatedDataset) -> Iterator[Cell]:
@@ -51,20 +61,57 @@ def check_dataset_column(independent: str, dataset: AnnotatedDataset, setting: s
     check_column(independent, list_columns(list_all_cells(dataset)), setting)
 
 
-def group_by_column(
-    column: str, dataset: AnnotatedDataset, setting: str
-) -> tuple[list[Recording], list[str]]:
-    """Return the training recordings, in one group if they share a value; and warnings."""
+def group_by_column(column: str, dataset: AnnotatedDataset, setting: str) -> Folds:
+    """Put the training recordings into one group if they share a value."""
     check_dataset_column(column, dataset, setting)
     recordings = [recording for recording in dataset.recordings if recording.has_annotations]
     cells = [*list_all_cells(dataset), *dataset.answer_cells]
     units = find_units((recording.path for recording in recordings), cells, column)
-    if len({units.by_video[recording.path] for recording in recordings if recording.events}) < 2:
+    if not _are_testable(recordings, units):
         raise ConfigError(
             f"{setting}: expected events in two or more sets of recordings that share no {column}, "
             "found one. Annotate others, or choose another column, such as one that names only the "
             "focal animal"
         )
+    return Folds(_in_groups(recordings, units), column, _describe_gaps(column, cells, units))
+
+
+def group_by_units(dataset: AnnotatedDataset, independent: str) -> Folds:
+    """Merge the recordings' groups so that no independent unit or BORIS observation is divided.
+
+    A column that would leave events in only one group is not used, as with cages called left and
+    right in every video.
+    """
+    recordings = [recording for recording in dataset.recordings if recording.has_annotations]
+    paths, cells = [recording.path for recording in recordings], list_all_cells(dataset)
+    has_groups = any(recording.group != recording.path for recording in recordings)
+    # By default, a variable called Group is a treatment, so only the subjects count.
+    column = independent or (VIDEO if has_groups else find_units(paths, cells, "", VIDEO).column)
+    cells += dataset.answer_cells
+    folds = Folds(recordings, "", [])
+    for name in (column, BORIS_OBSERVATION):
+        units = find_units(paths, cells, name)
+        links = [(path, GROUP, f"unit {unit}") for path, unit in units.by_video.items()]
+        links += [(one.path, GROUP, f"group {one.group}") for one in folds.recordings]
+        merged = find_units(paths, links, GROUP)
+        is_coarser = merged.number < len({one.group for one in folds.recordings})
+        if is_coarser and _are_testable(recordings, merged):
+            warnings = [*folds.warnings, *_describe_gaps(name, cells, units)]
+            deciding = "" if has_groups else folds.column or units.column
+            folds = Folds(_in_groups(recordings, merged), deciding, warnings)
+    return folds
+
+
+def _are_testable(recordings: Iterable[Recording], units: Units) -> bool:
+    return len({units.by_video[one.path] for one in recordings if one.events}) > 1
+
+
+def _in_groups(recordings: Iterable[Recording], units: Units) -> list[Recording]:
+    return [replace(one, group=units.by_video[one.path]) for one in recordings]
+
+
+def _describe_gaps(column: str, cells: Iterable[Cell], units: Units) -> list[str]:
+    """Return warnings about a column's missing and doubtful values."""
     warnings = [*filter(None, [units.describe_assumption()])]
     with_value = {
         video
@@ -78,7 +125,7 @@ def group_by_column(
             "belongs with other recordings, the scores are optimistic: give the value in its "
             f"annotations, or in a column {column} of its answers"
         )
-    return [replace(one, group=units.by_video[one.path]) for one in recordings], warnings
+    return warnings
 
 
 def _list_subjects(recording: Recording) -> set[str]:

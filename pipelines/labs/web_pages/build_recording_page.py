@@ -64,7 +64,7 @@ class BuildRecordingPage(Arguments):
     fast_tested: Path | None = None  # like `tested`, for the fast model
     cells: tuple[Cell, ...] = ()  # the subjects and variables that `tested` lacks
     independent: str = ""  # the column of the independent units
-    folds: str = ""  # the column that formed the folds, if the user chose one
+    folds: str = ""  # the column that formed the folds, unless it is the group or the video
 
 
 @as_command()

@@ -17,7 +17,11 @@ from pipelines.labs.events import learn_events, tested_recordings, tested_store
 from pipelines.labs.events.annotated_recordings import _training_data
 from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.features.step_settings import StepSettings
-from pipelines.labs.observations.dataset_columns import group_by_column, list_all_cells
+from pipelines.labs.observations.dataset_columns import (
+    group_by_column,
+    group_by_units,
+    list_all_cells,
+)
 from pipelines.labs.observations.metrics import agreement
 from pipelines.labs.web_pages.previous_detector import compare_with_previous
 from pipelines.settings.datasets import CsvOptions
@@ -79,7 +83,7 @@ def test_answers_alone_are_no_gain_over_the_previous_model(tmp_path):
 
 @pytest.mark.parametrize(("folds", "groups"), [("subject", "aabbcc"), ("group", "aaaacc")])
 def test_a_column_forms_the_folds_and_the_default_units(mice, folds, groups):
-    recordings, warnings = group_by_column(folds, annotated(mice), "folds")
+    recordings, _, warnings = group_by_column(folds, annotated(mice), "folds")
 
     assert ([one.group for one in recordings], warnings) == ([f"{g}1.mp4" for g in groups], [])
     tested = [tested_recordings.Tested(r.path, 9, r.group, r.events, [], []) for r in recordings]
@@ -87,6 +91,48 @@ def test_a_column_forms_the_folds_and_the_default_units(mice, folds, groups):
     units = tested_recordings.units_of(tested, cells, folds=folds)
     assert (units.column, tested_recordings.describe_leakage(tested, units)) == (folds, "")
     assert tested_recordings.units_of(tested, cells, "group", folds).number == 2
+
+
+@pytest.mark.parametrize(
+    ("independent", "column", "groups"),
+    [("", "subject", "aabbcc"), ("group", "group", "aaaacc"), ("video", "", ""), ("room", "", "")],
+)
+def test_the_independent_units_are_the_default_folds(mice, independent, column, groups):
+    folds, recordings = group_by_units(annotated(mice), independent), annotated(mice).recordings
+
+    assert folds.column == column
+    expected = [f"{name}1.mp4" for name in groups] or [one.path for one in recordings[:-1]]
+    assert [one.group for one in folds.recordings] == expected
+
+
+@pytest.mark.parametrize(
+    ("header", "rows"),
+    [
+        ("subject", ["a1,left", "a1,right", "a2,left", "a2,right", "b1,left"]),
+        ("subject", ["a1,m1", "a1,stimulus", "a2,m2", "a2,stimulus"]),
+        ("subject", ["a1,m1", "a2,m2"]),
+        ("subject,group", ["a1,m1,x", "a2,m1,y", "b1,m2,y", "b2,m3,z"]),
+    ],
+)
+def test_folds_that_divide_no_unit_stay_as_they_are(mice, header, rows):
+    Path("mice.boris").unlink()
+    lines = [f"{row.replace(',', '.mp4,', 1)},0,2,groom" for row in rows]
+    Path("annotations.csv").write_text("\n".join([f"video,{header},start,end,label", *lines]))
+    study = annotated(mice)
+
+    assert group_by_units(study, "") == ([one for one in study.recordings if one.events], "", [])
+
+
+def test_the_videos_of_one_boris_observation_are_in_one_fold(mice):
+    events = ("", "groom", 0, 2), ("", "groom", 70, 72)
+    project(
+        **{name: observation(*events, videos=[f"{name}1.mp4", f"{name}2.mp4"]) for name in "ab"}
+    )
+
+    folds = group_by_units(annotated(mice), "")
+
+    assert [one.group for one in folds.recordings] == ["a1.mp4", "a1.mp4", "b1.mp4", "b1.mp4"]
+    assert folds.column == "boris_observation"
 
 
 def test_folds_need_two_values(mice):
@@ -106,7 +152,7 @@ def test_a_recording_with_only_answers_keeps_its_group(mice, subject, fold):
         f"video,start,end,label,answer,subject,Group\nnew.mp4,1,3,groom,yes,{subject},x\n"
     )
 
-    recordings, warnings = group_by_column("subject", annotated(mice), "folds")
+    recordings, _, warnings = group_by_column("subject", annotated(mice), "folds")
 
     assert annotated(mice).recordings[-1].group == "x"
     assert (recordings[-1].group, bool(warnings)) == (fold, not subject)
@@ -120,7 +166,7 @@ def test_a_review_brings_its_variable_into_the_folds(mice, tmp_path_factory, mon
 
     motion(f"label events.csv --into {mice.root}")
 
-    recordings, warnings = group_by_column("room", annotated(mice), "folds")
+    recordings, _, warnings = group_by_column("room", annotated(mice), "folds")
     assert (len({recording.group for recording in recordings}), warnings) == (2, [])
 
 

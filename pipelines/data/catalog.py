@@ -86,7 +86,10 @@ def list_videos(name: str, stanza: Mapping[str, Any], use_cache: bool = False) -
     if isinstance(options, FolderOptions) and options.segment_seconds and not options.photos:
         videos = in_segments(name, options.root, videos, options.segment_seconds)
     problems = [replace(row, video_id=f"{name}/{row.video_id}") for row in listing.problems]
-    return replace(listing, videos=videos, problems=problems, omitted=omitted)
+    listing = replace(listing, videos=videos, problems=problems, omitted=omitted)
+    if isinstance(options, CsvOptions):
+        return csv_adapter.without_leaks(name, listing, options)
+    return listing
 
 
 def list_boxes(name: str, stanza: Mapping[str, Any]) -> list[ActionBox]:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.data.manifest import ProbedVideo, read_manifest
+from pipelines.data.manifest import LABELLED_ROLES, ProbedVideo, read_manifest
 from pipelines.data.splits import AnyVideo, hold_out, videos_in_role
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.settings.training import LabelsConfig
@@ -120,7 +120,7 @@ def read_labelled_videos(
     The selection depends neither on `fraction` nor on `usable`, so all methods get the same labels.
     """
     videos = read_manifest(manifest, "select_split")
-    listed = videos_in_role(videos, split, ["train", "test"] if labels.test_clips else ["train"])
+    listed = videos_in_role(videos, split, LABELLED_ROLES if labels.test_clips else ["train"])
     train, labelled, test = (
         [video for video in part if video.video_id in usable]
         for part in (

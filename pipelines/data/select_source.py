@@ -55,6 +55,7 @@ class SelectSource(Arguments):
     parts: tuple[PartConfig, ...]  # the selection from each manifest, in the same order
     out: Output
     tested: Files = ()  # manifests with the test clips that parts leave out
+    withheld: Path | None = None  # lists the ids of further videos to leave out
 
 
 def main(args: SelectSource) -> None:
@@ -66,6 +67,8 @@ def main(args: SelectSource) -> None:
             videos = _without_tests(selected, part.root, args.tested, part.tested)
         num_left_out += len(selected) - len(videos)
         labels |= {video.video_id: video.label for video in videos}
+    for video_id in msgspec.json.decode(args.withheld.read_bytes()) if args.withheld else ():
+        labels.pop(video_id, None)
     log.info("source: %d videos", len(labels))
     if not num_left_out:
         # With the stamp of a source without test clips, later jobs reuse their former outputs.

@@ -1,11 +1,12 @@
 """Settings for `rules/data.smk`: from annotations and files to manifests and sources."""
 
+import json
 from pathlib import Path
 
 from pipelines.data.demo import repair_annotations
 from pipelines.plan.datasets import parts
 from pipelines.plan.plan import Plan
-from pipelines.plan.stage import Stage
+from pipelines.plan.stage import Stage, scratch_file
 from pipelines.settings.datasets import parse_entry
 
 # Follows the target's name in the overlap of a table that does not read the target's source.
@@ -70,7 +71,16 @@ def select_source(plan: Plan, source: str) -> Stage:
         splits.append(f"{dataset}/splits/{entry.split}")
     # Only then, so that the settings of other sources stay as they are.
     inputs = {"splits": splits, "tested": tested} if tested else {"splits": splits}
-    return Stage({"parts": settings}, "", **inputs)
+    return Stage({"parts": settings} | _withheld_from(plan, source), "", **inputs)
+
+
+def _withheld_from(plan: Plan, source: str) -> dict[str, str]:
+    """Return the setting that lists a source's unlabelled clips of test groups, if it has any."""
+    ids: list[str] = []
+    for entry in parts(source):
+        dataset = plan.datasets.dataset_of_view(entry.name)
+        ids += plan.datasets.videos(dataset).final_only.get(entry.split, ())
+    return {"withheld": scratch_file(json.dumps(ids))} if ids else {}
 
 
 def _tests_excluded_by(plan: Plan, name: str) -> str:

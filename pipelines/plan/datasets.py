@@ -21,7 +21,7 @@ from pipelines.data.kinetics import describe_unlisted
 from pipelines.data.labelled_videos import group_subset, groups_by_class, within_budget
 from pipelines.data.listing import Adapter, Listing
 from pipelines.data.listing_cache import read_cache, write_cache
-from pipelines.data.manifest import ROLES, shard_of
+from pipelines.data.manifest import LABELLED_ROLES, ROLES, shard_of
 from pipelines.data.select_split import encode_list, shard_files, split_videos
 from pipelines.data.splits import hold_out, percent_of, source_split, videos_in_role
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed, not_among
@@ -33,7 +33,6 @@ from pipelines.labs.datasets.csv_adapter import annotated
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.datasets.recording_summary import write_summary
 from pipelines.labs.datasets.recordings import AnnotatedDataset, Recording
-from pipelines.labs.datasets.scene_groups import lack_groups
 from pipelines.labs.studies.study_time import review_times
 from pipelines.plan.stage import scratch_file
 from pipelines.settings.datasets import WHOLE, CsvOptions, SourceEntry, parse_entry, parse_part
@@ -186,12 +185,7 @@ def _describe_table(listing: Listing) -> Iterator[str]:
             "To use one, add a row with its class, or enter train or test in its row. A clip that "
             "is in two class folders must be removed from one"
         )
-    if lack_groups([v.group for v in listing.videos if v.label and "test" in v.roles.values()]):
-        yield (
-            "its table names no recordings. If several clips come from one recording, the accuracy "
-            "is too optimistic for new recordings. To group such clips by their content, delete "
-            "the table's split columns"
-        )
+    yield from listing.on_leaks
 
 
 class Datasets:
@@ -386,7 +380,7 @@ class Datasets:
         """
         videos, num_shards = self.videos(dataset).videos, len(self.shards(dataset))
         labelled = [
-            video.video_id for video in videos if {"train", "test"} & {*video.roles.values()}
+            video.video_id for video in videos if {*LABELLED_ROLES} & {*video.roles.values()}
         ]
         rest = {video.video_id for video in videos} - {*labelled}
         sample = sorted(rest, key=percent_of)[:MAX_STUDENT_CLIPS]
@@ -441,8 +435,10 @@ class Datasets:
     def check_roles(self, place: str, labels: str, roles: Iterable[str]) -> None:
         """Raise a DatasetError unless a split such as ``ucf101.split1`` has videos in `roles`."""
         dataset, split = self.of_labels(labels)
-        counts = self.lists(dataset).roles
+        counts, refusal = self.lists(dataset).roles, self.videos(dataset).refusals.get(split)
         for role in roles:
+            if role == "train" and refusal:
+                raise DatasetError(f"datasets.{dataset}: {refusal}")
             if not counts[split, role]:
                 present = ", ".join(f"{counts[split, other]} {other}" for other in ROLES)
                 raise DatasetError(

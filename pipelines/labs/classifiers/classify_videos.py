@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pipelines.data.labelled_videos import LabelledVideos, read_labelled_videos, scored_videos
-from pipelines.data.manifest import ProbedVideo, read_manifest
+from pipelines.data.manifest import LABELLED_ROLES, ProbedVideo, read_manifest
 from pipelines.data.select_source import read_source
 from pipelines.evaluation.prediction_store import PredictionRow, top1_percent, write_predictions
 from pipelines.io.command import Arguments, Files, Output, log, run
@@ -97,7 +97,7 @@ def classify(
     groups = {
         video.video_id: video.group or video.video_id
         for video in manifest
-        if video.roles.get(args.split) in ("train", "test")
+        if video.roles.get(args.split) in LABELLED_ROLES
     }
     volumes, looks = _read_inputs(args, read, groups)
     held_out = args.validation.fraction if args.role == "validation" else 0.0

@@ -37,6 +37,9 @@ from pipelines.video.video_files import (
     path_cell,
 )
 
+# The `recording` pattern by which a user declares all clips independent.
+INDEPENDENT = "[^/]+$"
+DECLARATION = f"add `recording: '{INDEPENDENT}'` next to the dataset's `root`"
 # Maximum depth of a class folder.
 MAX_LEVELS = 5
 # Enumerators in folder names: numbers, single letters (`mouseA`, `cage_b`), days and months.

@@ -14,6 +14,9 @@ from pipelines.labs.annotations.annotation_table import COLUMNS, AnnotationTable
 from pipelines.labs.annotations.cells import UNCLEAR, is_missing, merged
 from pipelines.labs.annotations.columns import Title, title
 from pipelines.labs.annotations.timed_events import parse_seconds
+from pipelines.labs.datasets.class_folders import INDEPENDENT
+from pipelines.labs.datasets.scene_groups import scene_of
+from pipelines.settings.datasets import CsvOptions
 
 MAX_FOLDS = 20
 # Matches a cross-validation fold such as "3" or "fold_3". Fold -1 means training only.
@@ -148,25 +151,30 @@ def _which_animal(table: AnnotationTable, headings: Sequence[str]) -> DatasetErr
     )
 
 
-def animals_on_both_sides(table: AnnotationTable) -> list[str]:
-    """Return a warning if a subject is in both the training and the test set of a split."""
-    rows = table.by_clip()
-    heading, texts = animals(table)
-    shared = {
-        split: len(
-            {text for clip, text in texts.items() if rows[clip][split] == "train"}
-            & {text for clip, text in texts.items() if rows[clip][split] == "test"}
-        )
-        for split in table.splits
-    }
-    if not any(shared.values()):
-        return []
-    split = max(shared, key=lambda name: shared[name])
-    return [
-        f"{table.path}: {shared[split]} of {len({*texts.values()})} values in column {heading} "
-        f"are in both the training and the test set of {split}, which inflates the test score. To "
-        f"separate them, copy {heading} into column group and delete the split columns"
-    ]
+def find_subjects(
+    table: AnnotationTable, groups: Mapping[str, str], options: CsvOptions
+) -> tuple[str, Mapping[str, str]]:
+    """Return the `animals` that splits must keep together, given each clip's group or "".
+
+    A name in every group, such as `stimulus`, is no individual. Neither are names that link all
+    groups, as those of cages called left and right do.
+    """
+    if options.recording == INDEPENDENT:
+        return "", {}
+    heading, subjects = animals(table)
+    by_group = defaultdict(set)
+    for clip, subject in subjects.items():
+        group = groups.get(clip)
+        by_group[group if group and not scene_of(group) else clip].add(subject)
+    everywhere = set.intersection(*by_group.values()) if len(by_group) > 1 else set()
+    subjects = {clip: name for clip, name in subjects.items() if name not in everywhere}
+    linked = {subject: {subject} for subject in subjects.values()}
+    for together in (names - everywhere for names in by_group.values()):
+        if together and not together <= linked[min(together)]:
+            joint = set[str]().union(*(linked[subject] for subject in together))
+            linked |= dict.fromkeys(joint, joint)
+    are_separable = any(len(unit) < len(linked) for unit in linked.values())
+    return heading, subjects if are_separable else {}
 
 
 def folds_of(table: AnnotationTable) -> Mapping[str, int]:

@@ -1,7 +1,8 @@
 """Keep identical clips in one fold, even if they are in different groups."""
 
 import logging
-from collections.abc import Collection, Sequence
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 
 from pipelines.io.csv_rows import composed
@@ -9,6 +10,7 @@ from pipelines.io.errors import listed
 from pipelines.labs.annotations.annotation_table import ROLE, Rows
 from pipelines.labs.datasets.split_record import draw_roles
 from pipelines.settings.datasets import CsvOptions
+from pipelines.video.identical_clips import identical_clips
 
 Copies = Sequence[Sequence[str]]  # sets of identical clips
 
@@ -19,19 +21,22 @@ def labelled_copies(root: Path, rows: Rows, new: Collection[str]) -> Copies:
     """Return the sets of identical labelled clips that include one of `new`."""
     if not (labelled := {clip for clip in new if rows[clip]["label"]}):
         return []
-    from pipelines.video.identical_clips import identical_clips  # slow to load
-
     clips = sorted((clip for clip, row in rows.items() if row["label"]), key=composed)
     return [same for same in identical_clips(root, clips) if labelled.intersection(same)]
 
 
 def draw_with_copies(
-    rows: Rows, new: Collection[str], splits: Sequence[str], options: CsvOptions, copies: Copies
+    rows: Rows,
+    new: Collection[str],
+    splits: Sequence[str],
+    options: CsvOptions,
+    copies: Copies,
+    subjects: Mapping[str, str],
 ) -> list[str]:
-    """Call `draw_roles`, with groups that share a clip treated as one. Their names don't change."""
+    """Call `draw_roles`, with groups that share a clip or a subject as one. No name changes."""
     _warn_of_differences(rows, copies)
     old = rows.keys() - {*new}
-    groups = _linked_groups(rows, old, copies)
+    groups = _linked_groups(rows, old, [*copies, *_by_subject(rows, old, subjects)])
     merged = {clip: row | {"group": groups[clip]} for clip, row in rows.items()}
     splits = draw_roles(merged, new, splits, options)
     labelled = (row for row in merged.values() if row["label"])
@@ -56,6 +61,15 @@ def _warn_of_differences(rows: Rows, copies: Copies) -> None:
             f"Identical clips differ in their group, class or train/test folder: {listed(apart, 3)}"
             ". Keep one of each; until then, random splits put them into one fold"
         )
+
+
+def _by_subject(rows: Rows, old: Collection[str], subjects: Mapping[str, str]) -> Copies:
+    """Return each subject's new labelled clips, with one of its old ones, whose fold they join."""
+    clips = defaultdict[str, list[str]](list)
+    for clip in sorted(rows.keys() & subjects.keys(), key=lambda c: (c not in old, composed(c))):
+        if rows[clip]["label"] and not (clip in old and clips[subjects[clip]]):
+            clips[subjects[clip]].append(clip)
+    return [same for same in clips.values() if len(same) > 1]
 
 
 def _linked_groups(rows: Rows, old: Collection[str], copies: Copies) -> dict[str, str]:

@@ -197,5 +197,5 @@ def redraw_folds(
             clips.append(clip)
     if clips:
         copies = labelled_copies(root, used, clips)
-        draw_with_copies(used, clips, splits, CsvOptions(root=str(root)), copies)
+        draw_with_copies(used, clips, splits, CsvOptions(root=str(root)), copies, {})
     return clips

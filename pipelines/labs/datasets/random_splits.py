@@ -26,7 +26,6 @@ from pipelines.labs.annotations.annotation_table import (
 from pipelines.labs.datasets import split_record
 from pipelines.labs.datasets.clip_columns import (
     animals,
-    animals_on_both_sides,
     ask_about_labels,
     folds_of,
     question_on_times,
@@ -50,6 +49,7 @@ from pipelines.labs.datasets.table_draft import (
     describe_splits,
     describe_ungrouped,
     extend_scenes,
+    subjects_of,
 )
 from pipelines.labs.datasets.table_sync import TableSync
 from pipelines.labs.datasets.user_table import check_user_table
@@ -186,7 +186,7 @@ def _add_splits(table: AnnotationTable, options: CsvOptions) -> Draft:
     if not splits:
         hint = f"; if clips with the same {heading or 'group'} are independent, prefix that "
         hint += "column's name with `note`"
-        splits = assign_all_roles(present, options, f"{table.path}", remedy, hint)
+        splits = assign_all_roles(present, table, options, f"{table.path}", remedy, hint)
     columns = [*dict.fromkeys([*table.columns, "group", *splits])]
     return Draft([*describe_splits(table.path, present, splits), *messages], columns, rows)
 
@@ -195,7 +195,7 @@ def _extend_splits(
     table: AnnotationTable, rows: Rows, present: Rows, options: CsvOptions, messages: list[str]
 ) -> Draft:
     """Assign the clips without any role to the table's splits. `present` is part of `rows`."""
-    messages = [*messages, *filter(None, [question_on_times(table)]), *animals_on_both_sides(table)]
+    messages = [*messages, *filter(None, [question_on_times(table)])]
     unassigned = _unassigned_clips(table, present)
     added = [key for key in unassigned if not any(present[key][name] for name in table.splits)]
     if hidden := len(unassigned) - len(added):
@@ -207,7 +207,8 @@ def _extend_splits(
         return Draft(messages)
     assign_groups(present, present, options)
     copies = extend_scenes(present, added, options)
-    draw_with_copies(present, added, table.splits, options, copies)
+    subjects = subjects_of(table, present, options)
+    draw_with_copies(present, added, table.splits, options, copies, subjects)
     summary = f"{table.path}: assigned splits to {len(added)} clips that had none"
     return Draft([summary, *messages], [*dict.fromkeys([*table.columns, "group"])], rows)
 

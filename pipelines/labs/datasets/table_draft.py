@@ -1,7 +1,7 @@
 """A pending update of a table of clips: its groups and roles, and the messages about them."""
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,8 +13,10 @@ from pipelines.labs.annotations.annotation_table import (
 )
 from pipelines.labs.datasets import split_record
 from pipelines.labs.datasets.class_folders import (
+    DECLARATION,
     recordings_of,
 )
+from pipelines.labs.datasets.clip_columns import find_subjects
 from pipelines.labs.datasets.copied_clips import (
     Copies,
     draw_with_copies,
@@ -58,8 +60,20 @@ def extend_scenes(rows: Rows, clips: Collection[str], options: CsvOptions) -> Co
     return copies
 
 
+def subjects_of(
+    table: AnnotationTable | None, rows: Rows, options: CsvOptions
+) -> Mapping[str, str]:
+    groups = {clip: row.get("group", "") for clip, row in rows.items()}
+    return find_subjects(table, groups, options)[1] if table else {}
+
+
 def assign_all_roles(
-    rows: Rows, options: CsvOptions, location: str, remedy: str, hint: str = ""
+    rows: Rows,
+    table: AnnotationTable | None,
+    options: CsvOptions,
+    location: str,
+    remedy: str,
+    hint: str = "",
 ) -> list[str]:
     """Assign roles to all clips, or raise a DatasetError if training or testing is impossible."""
     assign_groups(rows, rows, options)
@@ -74,10 +88,7 @@ def assign_all_roles(
             f"{remedy}"
         )
     if max(map(len, classes.values())) == 1 and not any(row.get(ROLE) for row in rows.values()):
-        hint = hint or (
-            "; if the clips in a subfolder come from different recordings, add `recording: "
-            "'[^/]+$'` next to the dataset's `root`"
-        )
+        hint = hint or f"; if a subfolder's clips come from different recordings, {DECLARATION}"
         if not any(row.get("group") for row in rows.values()):
             hint = ""
         raise DatasetError(
@@ -85,9 +96,10 @@ def assign_all_roles(
             f"from different recordings, found none. Add clips{hint}"
         )
     copies = labelled_copies(Path(options.root), rows, rows)
+    subjects = subjects_of(table, rows, options)
     if not options.recording:
-        infer_groups(Path(options.root), rows, rows, copies)
-    return draw_with_copies(rows, rows, [], options, copies)
+        infer_groups(Path(options.root), rows, rows.keys() - subjects.keys(), copies)
+    return draw_with_copies(rows, rows, [], options, copies, subjects)
 
 
 def describe_missing(table: AnnotationTable, excused: Collection[str] = ()) -> str:
@@ -131,7 +143,7 @@ def describe_splits(
     if inferred := describe_groups([row["group"] for row in labelled.values()]):
         messages.append(inferred)
     elif recordings:
-        messages.append(f"The clips form {len(recordings)} groups, each on one side of a split")
+        messages.append(f"The clips form {len(recordings)} groups")
     else:
         messages.append(
             "If several clips come from one recording, put them in one folder, "

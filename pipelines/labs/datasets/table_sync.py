@@ -58,6 +58,7 @@ from pipelines.labs.datasets.table_draft import (
     describe_splits,
     describe_untested,
     extend_scenes,
+    subjects_of,
 )
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.settings.datasets import CsvOptions
@@ -87,7 +88,7 @@ class TableSync:
         dataset: str = "",
     ) -> None:
         """Compare the table with the folder. Hints name the `dataset`; by default like `root`."""
-        self.root, self.path, self.options = root, path, options
+        self.root, self.path, self.options, self._parsed = root, path, options, table
         self.record, self.files = record, nameable_files(root)[0]
         level = self.record.class_folder if table else None
         self.table: Rows = table.by_clip() if table else {}
@@ -303,7 +304,8 @@ class TableSync:
             f"{folder}. To train on unlabelled videos, pass their folder with --unlabelled, or add "
             "`labels: none` next to its `root`"
         )
-        splits = assign_all_roles(rows, options, f"{self.root}", ". ".join([remedy, *self.hints]))
+        remedy = ". ".join([remedy, *self.hints])
+        splits = assign_all_roles(rows, self._parsed, options, f"{self.root}", remedy)
         record = split_record.SplitRecord(
             splits, former.rows, options.recording, self.folder.class_folder
         )
@@ -353,7 +355,8 @@ class TableSync:
         assign_groups(rows, unassigned, self.options)
         copies = extend_scenes(rows, unassigned, self.options)
         if self.splits != user_splits:
-            draw_with_copies(rows, unassigned, self.splits, self.options, copies)
+            subjects = subjects_of(self._parsed, rows, self.options)
+            draw_with_copies(rows, unassigned, self.splits, self.options, copies, subjects)
         follow_originals(rows, unassigned, user_splits, copies)
         joined = False
         for name in user_splits:

@@ -21,7 +21,7 @@ import pandas as pd
 from msgspec.structs import replace
 
 from pipelines.data.labelled_videos import read_labelled_videos
-from pipelines.data.manifest import ProbedVideo, read_manifest
+from pipelines.data.manifest import LABELLED_ROLES, WITHHELD, ProbedVideo, read_manifest
 from pipelines.data.splits import videos_in_role
 from pipelines.evaluation.metrics import TestScore, score_tests
 from pipelines.evaluation.prediction_store import read_class_names, read_predictions
@@ -88,6 +88,7 @@ class TrainedRun:
     train: list[ProbedVideo]  # labelled training videos of the split
     fitted_on: list[ProbedVideo]  # the labelled videos that the weights were trained on
     test: list[ProbedVideo]
+    withheld: list[ProbedVideo]  # labelled videos that would have leaked a test video
     predictions: pd.DataFrame  # for the test videos, see `read_predictions`
     training_date: str
     is_tested: bool = True  # false if the predictions are those of an earlier network
@@ -139,7 +140,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
     )
     videos = read_manifest(manifest)
     if retrained:
-        fitted_on = videos_in_role(videos, split, ["train", "test"])
+        fitted_on = videos_in_role(videos, split, LABELLED_ROLES)
     else:
         fitted_on = _fitted_videos(fit, manifest, videos, split)
     return TrainedRun(
@@ -152,6 +153,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         train=videos_in_role(videos, split, ["train"]),
         fitted_on=fitted_on,
         test=videos_in_role(videos, split, ["test"]),
+        withheld=videos_in_role(videos, split, [WITHHELD]),
         predictions=read_predictions(tested),
         training_date=date_of(fit.weights_file),
         is_tested=fit.is_tested,
@@ -377,7 +379,7 @@ def model_card(
     further lines by heading; empty ones are omitted.
     """
     first = runs[0]
-    fitted_on = [*first.train, *first.test] if is_refitted else first.fitted_on
+    fitted_on = [*first.train, *first.test, *first.withheld] if is_refitted else first.fitted_on
     counts = Counter(str(video.label) for video in fitted_on)
     methods = dict.fromkeys(run.method_title for run in runs)
     weights = dict.fromkeys(weights for run in runs for weights in run.starting_weights)

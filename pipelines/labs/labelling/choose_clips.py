@@ -9,7 +9,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from pipelines.data.manifest import ProbedVideo
+from pipelines.data.manifest import LABELLED_ROLES, ProbedVideo
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import DatasetError, listed
@@ -73,7 +73,7 @@ def _labelled_in(splits: Sequence[str], videos: Iterable[ProbedVideo]) -> list[P
     return [
         video
         for video in videos
-        if video.label and {"train", "test"} & {video.roles.get(split) for split in splits}
+        if video.label and {*LABELLED_ROLES} & {video.roles.get(split) for split in splits}
     ]
 
 

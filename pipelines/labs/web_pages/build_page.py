@@ -11,7 +11,7 @@ import numpy as np
 import pandas as pd
 
 from pipelines.data.build_manifest import warning_lines
-from pipelines.data.manifest import ProbedVideo, with_real_paths
+from pipelines.data.manifest import WITHHELD, ProbedVideo, with_real_paths
 from pipelines.evaluation.prediction_store import read_class_names, read_predictions
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
@@ -232,7 +232,8 @@ def data(args: BuildPage, clips: Clips, leaks: Sequence[str]) -> dict[str, objec
     roles = [Counter(video.roles.get(split) for video in labelled) for split in args.splits]
     lines = [
         *leaks,
-        *warning_lines(labelled, []),
+        *warning_lines(labelled),
+        *withheld_clips(labelled, args.splits),
         *few_clips(labelled, args.splits),
         *motionless(problems),
     ]
@@ -260,8 +261,18 @@ def unlabelled_protocols(methods: Sequence[MethodConfig]) -> list[str]:
         if text := protocol_text(uses):
             lines.append(f"{method_name(row.method)}: {text}")
     if any(row.method not in FEATURE_ROWS for row in methods):
-        lines.append("Pretraining uses all unlabelled clips, including any of test recordings.")
+        lines.append("Pretraining may use unlabelled clips of test recordings that are not named.")
     return lines
+
+
+def withheld_clips(videos: Sequence[ProbedVideo], splits: Sequence[str]) -> list[str]:
+    counts = Counter(s for video in videos for s in splits if video.roles.get(s) == WITHHELD)
+    named = ", ".join(f"{counts[split]} in {split}" for split in splits if counts[split])
+    line = (
+        "Labelled clips that share their content, group or subject with a test clip were left out "
+        f"of the tested models' training: {named}."
+    )
+    return [line] if named else []
 
 
 def few_clips(videos: Sequence[ProbedVideo], splits: Sequence[str]) -> list[str]:

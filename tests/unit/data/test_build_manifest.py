@@ -3,7 +3,7 @@ from dataclasses import replace
 import pytest
 
 from pipelines.data import build_manifest
-from pipelines.data.build_manifest import find_duplicates, render_report, warning_lines
+from pipelines.data.build_manifest import render_report, warning_lines
 from pipelines.data.listing import Listing
 from pipelines.data.manifest import ProbedVideo, Video, read_manifest
 from pipelines.io.errors import DatasetError, TooManySkippedError
@@ -106,15 +106,13 @@ def test_unlisted_videos_and_duplicates_do_not_count(build):
     assert len(read_problems("build_manifest", out / "problems.parquet")) == 6
 
 
-def test_duplicates_across_train_and_test_are_prominent(build, caplog):
+def test_duplicates_are_kept_and_reported(build):
     listed = [video("a", s="train"), video("b", s="test")]
     out = build(listed, [[file("a", "1"), file("b", "1")]])
 
     assert len(read_manifest(out / "manifest.parquet")) == 2
     (found,) = read_problems("build_manifest", out / "problems.parquet")
-    assert found.detail == "same content as a; both trained and tested on in s"
-    assert "**WARNING: 1 duplicate files" in (out / "report.md").read_text()
-    assert "WARNING: 1 duplicate files" in caplog.text
+    assert found.detail == "same content as a"
 
 
 VIDEO = ProbedVideo(
@@ -133,41 +131,8 @@ def test_classes_without_a_training_video_are_named():
     ]
     source = replace(VIDEO, video_id="e", label=None, roles={"split1": "unlabelled"})
 
-    *_, line = warning_lines([VIDEO, *tested, source], [])
+    *_, line = warning_lines([VIDEO, *tested, source])
 
     assert line.endswith(": run in split1 (2), jump in split2 (1)")
-    assert f"**{line}**" in render_report([VIDEO, *tested], [], [])
-    assert "no training video" not in "".join(warning_lines([VIDEO, tested[0], source], []))
-
-
-def test_groups_that_a_split_trains_and_tests_on_are_named():
-    videos = [
-        replace(VIDEO, video_id=f"{role}{number}", group=f"g{number}", roles={"split1": role})
-        for role in ("train", "test")
-        for number in range(7)
-    ]
-    elsewhere = replace(VIDEO, video_id="e", group="g9", roles={"split1": "train", "few": "test"})
-    far = replace(VIDEO, video_id="f", group="g9", roles={"split1": "unlabelled", "few": "train"})
-
-    (line,) = warning_lines([*videos, elsewhere, far], [])
-
-    assert line.startswith("WARNING: recording groups")
-    assert line.endswith(": 1 in few (g9); 7 in split1 (g0, g1, g2, g3, g4 and 2 more)")
-    assert f"**{line}**" in render_report([*videos, elsewhere, far], [], [])
-
-
-@pytest.mark.parametrize(
-    ("roles", "other", "splits"),
-    [
-        ({"s": "train"}, {"s": "test"}, ("s",)),
-        ({"s": "test"}, {"s": "unlabelled"}, ("s",)),
-        ({"s": "test"}, {"s": "test"}, ()),
-        ({"s": "train"}, {"s": "unlabelled"}, ()),
-        ({"s": "train"}, {"t": "test"}, ()),
-        ({"s": "train", "t": "test"}, {"s": "test", "t": "train"}, ("s", "t")),
-    ],
-)
-def test_leaks_are_between_training_and_test_of_one_split(roles, other, splits):
-    videos = [replace(VIDEO, video_id="a", roles=roles), replace(VIDEO, video_id="b", roles=other)]
-
-    assert [found for _, found in find_duplicates(videos)] == [[*splits]]
+    assert f"**{line}**" in render_report([VIDEO, *tested], [])
+    assert "no training video" not in "".join(warning_lines([VIDEO, tested[0], source]))

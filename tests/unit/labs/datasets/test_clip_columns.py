@@ -99,8 +99,3 @@ def test_labels_of_merged_cells_and_na_are_asked_about(draw):
         draw("x", lambda _: "", lambda number: "" if number % 4 else f"class {number // 4 % 3}")
     with pytest.raises(DatasetError, match="line 2: is NA"):
         draw("x", lambda _: "", lambda number: ("NA", "wave", "point")[number % 3])
-
-
-def test_an_animal_on_both_sides_of_given_splits_is_told(draw):
-    _, said = draw("mouse,split", lambda n: f"m{n // 4},{'test' if n % 4 == 0 else 'train'}")
-    assert any("6 of 6" in line and "mouse" in line for line in said)

@@ -15,7 +15,6 @@ from pipelines.labs.datasets.scene_groups import scene_of
 from pipelines.labs.web_pages.findings import scope
 from pipelines.video.scenes import describe_scene, find_scenes
 from tests.films import write_film
-from tests.unit.plan.conftest import make_plan as make_plan
 
 STANZA = {"adapter": "csv", "root": "clips"}
 TABLE = Path("clips/annotations.csv")
@@ -109,30 +108,16 @@ def test_one_fixed_camera_is_tested_with_a_caveat():
 
 
 @pytest.mark.slow
-def test_a_scene_in_both_the_train_and_the_test_folder_is_reported():
+def test_a_scene_in_both_the_train_and_the_test_folder_is_not_trained_on():
     for scene in range(4):
         film(f"train/{'ab'[scene % 2]}", scene, 0)
     film("test/a", 0, 1)
     film("test/b", 5, 0)
 
-    assert updated()[1].startswith("1 of the 2 test clips")
+    updated()
 
-
-@pytest.mark.slow
-def test_an_existing_table_stays_and_its_warning_says_how_to_get_groups(make_plan, caplog):
-    scenes = recordings()
-    lines = [f"{clip},{clip[0]},,{'train' if n % 3 else 'test'}\n" for n, clip in enumerate(scenes)]
-    TABLE.write_text(text := "video,label,group,split1\n" + "".join(lines))
-
-    with caplog.at_level("INFO"):
-        make_plan(datasets={"mine": STANZA}).datasets.videos("mine")
-
-    assert "split columns" in caplog.text
-    assert "optimistic" in updated()[1]
-    assert TABLE.read_text() == text
-
-    TABLE.write_text("".join(f"{line.rpartition(',')[0]}\n" for line in text.splitlines()))
-    assert_follow(updated()[0], scenes)
+    videos = list_videos("mine", STANZA).videos
+    assert [video.label for video in videos if video.roles["split1"] == "withheld"] == ["a"]
 
 
 def test_named_recordings_are_left_alone():

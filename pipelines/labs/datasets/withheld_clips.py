@@ -1,0 +1,198 @@
+"""What a training may see: no clip that shares its content, group or subject with a test clip.
+
+The rule is applied when a user's dataset is listed, so all methods get the same clips, and only
+the splits with a leak change. The user's table is not edited, and official splits don't pass here.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.data.listing import Listing
+from pipelines.data.listing_cache import Digests, read_cache, write_cache
+from pipelines.data.manifest import LABELLED_ROLES, WITHHELD, Video
+from pipelines.data.splits import split_names_of, videos_in_role
+from pipelines.io.errors import ConfigError, listed
+from pipelines.io.file_identity import file_state
+from pipelines.labs.annotations.annotation_table import AnnotationTable, Rows
+from pipelines.labs.datasets.class_folders import DECLARATION, INDEPENDENT, recordings_of
+from pipelines.labs.datasets.clip_columns import find_subjects
+from pipelines.labs.datasets.scene_groups import CACHE_VERSION, infer_groups, is_divided, scene_of
+from pipelines.settings.datasets import CsvOptions
+from pipelines.video.frame_folders import fingerprint
+from pipelines.video.identical_clips import frames_digest, with_equal_frames
+
+CONTENT, GROUP, SCENE = "content", "group", "scene"
+
+SCENE_REMEDY = "If a scene has several recordings or subjects, name them in column group"
+
+
+class Origin(NamedTuple):
+    """Something that clips can share."""
+
+    kind: str  # CONTENT, GROUP, SCENE, or the heading of the subjects' column
+    name: str
+
+
+def withhold_leaks(
+    dataset: str, listing: Listing, table: AnnotationTable, options: CsvOptions
+) -> Listing:
+    """Take the clips that share an origin with a test clip out of that split's training."""
+    videos = listing.videos
+    origins, messages = _find_origins(dataset, videos, table, options)
+    roles = {video.path: {**video.roles} for video in videos}
+    remarks, refusals, final_only = [], {}, defaultdict(list)
+    has_guessed = False
+    for split in split_names_of(videos):
+        tests = videos_in_role(videos, split, ["test"])
+        tested = {origin for video in tests for origin in origins[video.path]}
+        test_groups = {video.group for video in tests} - {None}
+        kinds = Counter[str]()
+        for video in videos_in_role(videos, split, ["train", "unlabelled"]):
+            if not (shared := [origin for origin in origins[video.path] if origin in tested]):
+                continue
+            kinds[shared[0].kind] += 1
+            if video.roles[split] == "train":
+                roles[video.path][split] = WITHHELD
+            elif video.group in test_groups:
+                final_only[split].append(video.video_id)
+            else:
+                del roles[video.path][split]
+        if not kinds:
+            continue
+        counts = ", ".join(f"{kind}: {count}" for kind, count in kinds.most_common())
+        remarks.append(f"{kinds.total()} in {split} ({counts})")
+        has_guessed = has_guessed or SCENE in kinds
+        trained = {video.label for video in videos if roles[video.path].get(split) == "train"}
+        if emptied := {str(v.label) for v in videos_in_role(videos, split, ["train"])} - trained:
+            refusals[split] = (
+                f"expected training clips of every class in {split}, but all those of "
+                f"{listed(sorted(emptied))} share their origin with a test clip ({counts}). "
+                + " ".join(_list_choices(table, [*kinds]))
+            )
+    if remarks:
+        messages.append(
+            "clips that share their origin with a test clip are left out of that split's "
+            f"training: {'; '.join(remarks)}{f'. {SCENE_REMEDY}' if has_guessed else ''}"
+        )
+    return replace(
+        listing,
+        videos=[replace(video, roles=roles[video.path]) for video in videos],
+        on_leaks=messages,
+        refusals=refusals,
+        final_only={**final_only},
+    )
+
+
+def _list_choices(table: AnnotationTable, kinds: Sequence[str]) -> Iterator[str]:
+    yield (
+        f"To get splits that keep such clips together, delete the split columns of {table.path}; "
+        "if the clips are in train/ and test/, move them into one folder per class first."
+    )
+    for kind in kinds:
+        if kind == CONTENT:
+            yield "Or remove the copies of the test clips."
+        elif kind == SCENE:
+            yield f"{SCENE_REMEDY}. If all clips are independent, {DECLARATION}."
+        elif kind == GROUP:
+            yield f"Or, if the clips of a group are independent, correct it, or {DECLARATION}."
+        else:
+            yield (
+                f"Or, if clips with the same {kind} are independent, prefix that column's name "
+                "with `note`."
+            )
+
+
+def _find_origins(
+    dataset: str, videos: Sequence[Video], table: AnnotationTable, options: CsvOptions
+) -> tuple[Mapping[str, list[Origin]], list[str]]:
+    """Return each clip's origins by path, and messages. A copy also has those of its original."""
+    recordings: dict[str, str] = {}
+    with suppress(ConfigError):  # The pattern may be meant for a folder of unlabelled clips.
+        recordings = recordings_of([video.path for video in videos], options)
+    groups = _name_groups(videos, recordings, options)
+    heading, subjects = find_subjects(table, groups, options)
+    labels = {
+        video.path: video.label
+        for video in videos
+        if video.label and not {*LABELLED_ROLES}.isdisjoint(video.roles.values())
+    }
+    states = _read_states(Path(options.root), [*labels])
+    if not recordings:
+        rows = {clip: {"label": labels[clip], "group": groups[clip]} for clip in states}
+        unnamed = [clip for clip in rows if not groups[clip] and clip not in subjects]
+        groups |= _infer_scenes(dataset, Path(options.root), rows, unnamed, states)
+    origins = defaultdict(list)
+    for clip, group in groups.items():
+        # A scene that is too large to be held out is a fixed camera, and tells no recording.
+        if scene_of(group) and not is_divided(group) and clip not in subjects:
+            origins[clip].append(Origin(SCENE, group))
+        elif group and not scene_of(group):
+            origins[clip].append(Origin(GROUP, group))
+        if clip in subjects:
+            origins[clip].append(Origin(heading, subjects[clip]))
+    for copies in _find_copies(dataset, options.root, states):
+        joint = [Origin(CONTENT, copies[0]), *(one for clip in copies for one in origins[clip])]
+        origins.update(dict.fromkeys(copies, joint))
+    limit = (
+        f"no group can be held out with its own values of column {heading}, so the scores apply "
+        f"only to these. To test on new ones, copy {heading} into column group and delete the "
+        "split columns"
+    )
+    return origins, [limit] if heading and not subjects else []
+
+
+def _name_groups(
+    videos: Sequence[Video], recordings: Mapping[str, str], options: CsvOptions
+) -> dict[str, str]:
+    """Return each clip's group in the table, or else by the `recording` pattern; "" for none."""
+    groups = {video.path: video.group or "" for video in videos}
+    if options.recording == INDEPENDENT:  # It gives train/1.mp4 and test/1.mp4 the same name.
+        return {
+            clip: "" if group == recordings.get(clip) or scene_of(group) else group
+            for clip, group in groups.items()
+        }
+    return {clip: group or recordings.get(clip, "") for clip, group in groups.items()}
+
+
+def _read_states(root: Path, clips: Sequence[str]) -> dict[str, str]:
+    """Return a text for each accessible clip that changes whenever the clip does."""
+    states = {}
+    for clip in clips:
+        with suppress(FileNotFoundError, PermissionError):  # The probe reports such clips.
+            path = root / clip
+            states[clip] = fingerprint(path) if path.is_dir() else file_state(path.stat())
+    return states
+
+
+def _infer_scenes(
+    dataset: str, root: Path, rows: Rows, unnamed: Sequence[str], states: Mapping[str, str]
+) -> dict[str, str]:
+    """Return the groups that generated splits would give to the `unnamed` clips."""
+    if not unnamed:
+        return {}
+    key = ascii([CACHE_VERSION, rows, unnamed, states])
+    if (groups := read_cache(dataset, "scenes", key, dict[str, str])) is None:
+        infer_groups(root, rows, unnamed)
+        groups = {clip: rows[clip]["group"] for clip in unnamed}
+        write_cache(dataset, "scenes", key, groups)
+    return groups
+
+
+def _find_copies(dataset: str, root: str, states: Mapping[str, str]) -> list[list[str]]:
+    """Return the sets of clips with identical frames. Only new and changed clips are decoded."""
+    caches = {1: Digests(dataset, "first_frames"), None: Digests(dataset, "all_frames")}
+
+    def cached(clip: str, num_frames: int | None) -> str:
+        compute = partial(frames_digest, num_frames=num_frames)
+        return caches[num_frames].get(root, clip, states[clip], compute)
+
+    try:
+        return with_equal_frames([*states], cached)
+    finally:  # An interrupted listing resumes.
+        for cache in caches.values():
+            cache.save()

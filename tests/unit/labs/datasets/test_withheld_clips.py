@@ -1,0 +1,160 @@
+"""Which clips a split's training loses, and which ordinary datasets lose none."""
+
+import shutil
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from pipelines.data.catalog import list_videos
+from pipelines.data.manifest import WITHHELD
+from pipelines.io.errors import DatasetError
+from pipelines.labs.datasets import withheld_clips
+from pipelines.labs.datasets.class_folders import INDEPENDENT
+from pipelines.labs.datasets.random_splits import update_annotations
+from tests.films import copy_packets
+from tests.unit.labs.datasets.test_scene_groups import STANZA, TABLE, film, recordings
+from tests.unit.labs.datasets.test_scene_groups import in_project as in_project
+from tests.unit.plan.conftest import make_plan as make_plan
+
+
+def write_table(header, *lines):
+    """Write a table, and a file without frames for each of its missing clips."""
+    TABLE.parent.mkdir(exist_ok=True)
+    TABLE.write_text("\n".join([header, *lines]))
+    for line in lines:
+        if not (path := Path("clips", line.partition(",")[0])).exists():
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(line)
+
+
+def listing(**options):
+    update_annotations("mine", STANZA | options)
+    return list_videos("mine", STANZA | options)
+
+
+def withheld(**options):
+    videos = listing(**options).videos
+    return {video.path for video in videos if WITHHELD in video.roles.values()}
+
+
+def in_roles(clips, is_tested):
+    return [
+        f"{clip},{clip[0]},{'test' if is_tested(n) else 'train'}" for n, clip in enumerate(clips)
+    ]
+
+
+@pytest.mark.parametrize("column", ["group", "mouse"])
+def test_only_the_split_that_tests_an_animal_loses_its_clips(column):
+    write_table(
+        f"video,label,{column},split1,split2",
+        *("1.avi,a,m1,test,train", "2.avi,b,m1,train,train", "3.avi,a,m2,train,train"),
+        *("4.avi,b,m2,train,train", "5.avi,a,m3,train,test", "6.avi,,m1,unlabelled,unlabelled"),
+    )
+
+    listed = listing()
+
+    roles = [video.roles for video in listed.videos]
+    assert roles[1] == {"split1": WITHHELD, "split2": "train"}
+    assert sum(WITHHELD in by_split.values() for by_split in roles) == 1
+    assert "split1" not in roles[5] or listed.final_only == {"split1": ["mine/6"]}
+    assert (roles[5]["split2"], listed.refusals) == ("unlabelled", {})
+
+
+def test_the_recording_pattern_names_the_groups_of_a_given_split():
+    write_table("video,label,split1", "d1_1.avi,a,test", "d1_2.avi,a,train", "d2_1.avi,a,train")
+
+    assert withheld(recording=r"d\d") == {"d1_2.avi"}
+
+
+def test_a_copy_takes_its_recording_along_and_is_decoded_once(make_video, monkeypatch):
+    for seed, name in enumerate(["original", "sibling", "other"]):
+        make_video(Path(f"clips/{name}.avi"), seed=seed)
+    monkeypatch.setattr("pipelines.io.file_identity.TIME_RESOLUTION_SECONDS", 0)
+    copy_packets(Path("clips/original.avi"), Path("clips/copy.mkv"), 0)
+    write_table(
+        "video,label,group,split1",
+        *("original.avi,a,1,train", "sibling.avi,a,1,train", "other.avi,a,2,train"),
+        "copy.mkv,a,3,test",
+    )
+    assert withheld() == {"original.avi", "sibling.avi"}
+    with monkeypatch.context() as patch:
+        patch.setattr(withheld_clips, "frames_digest", lambda *_, **__: pytest.fail("decoded"))
+        assert len(withheld()) == 2
+
+    make_video(Path("clips/original.avi"), seed=7)
+    assert not withheld()
+
+
+@pytest.mark.slow
+def test_a_table_without_groups_is_screened_by_its_scenes_and_not_edited():
+    scenes = recordings()
+    write_table("video,label,split1", *in_roles(scenes, lambda number: number == 0))
+    text = TABLE.read_text()
+
+    assert withheld() == {*[*scenes][1:3]}
+    assert TABLE.read_text() == text
+    assert not withheld(recording=INDEPENDENT)
+
+
+@pytest.mark.slow
+def test_an_emptied_class_is_refused_until_the_splits_are_generated(make_plan):
+    write_table("video,label,split1", *in_roles(recordings(), lambda number: number % 3 == 0))
+    datasets = make_plan(datasets={"mine": STANZA}).datasets
+
+    with pytest.raises(DatasetError, match="split columns"):
+        datasets.check_roles("", "mine.split1", ["train"])
+
+    pd.read_csv(TABLE).drop(columns="split1").to_csv(TABLE, index=False)
+    assert not withheld()
+
+
+def test_classes_that_are_not_selected_withhold_nothing():
+    write_table("video,label,group,split1", "1.avi,a,g,train", "2.avi,b,h,test", "3.avi,c,g,test")
+
+    assert (withheld(), withheld(classes=["a", "b"])) == ({"1.avi"}, set())
+
+
+def test_generated_splits_keep_the_recordings_of_a_subject_together():
+    lines = [f"{n}.avi,{'ab'[n % 2]},day{n // 2},m{n // 6}" for n in range(24)]
+    write_table("video,label,group,mouse", *lines)
+    assert not withheld()
+
+    with TABLE.open("a") as table:
+        table.writelines(f"new{n}.avi,a,later{n},m{n}\n" for n in range(4))
+    for number in range(4):
+        Path(f"clips/new{number}.avi").touch()
+    assert not withheld()
+    assert all("test" in video.roles.values() for video in listing().videos)
+
+
+@pytest.mark.parametrize(
+    ("names", "expected"),
+    [
+        (["left", "right"] * 3, set()),
+        (["left", "right", "left", "right", "left", "left"], set()),
+        (["m1", "stimulus", "m1", "stimulus", "m2", "stimulus"], {"2.avi"}),
+    ],
+)
+def test_a_name_in_every_recording_is_no_subject(names, expected):
+    roles = ["test"] * 2 + ["train"] * 4
+    lines = [f"{n}.avi,a,day{n // 2},{name},{roles[n]}" for n, name in enumerate(names)]
+    write_table("video,label,group,subject,split1", *lines)
+
+    assert withheld() == expected
+
+
+@pytest.mark.slow
+def test_one_fixed_camera_keeps_its_training_clips():
+    clips = [film("ab"[take % 2], 0, take, pan_px=0) for take in range(12)]
+    write_table("video,label,split1", *in_roles(clips, lambda number: number < 4))
+
+    assert not withheld()
+
+
+def test_independent_clips_may_have_one_name_but_not_one_content(make_video):
+    for seed, name in enumerate(["train/a/1", "train/a/2", "train/b/1", "test/a/1"]):
+        make_video(Path(f"clips/{name}.avi"), seed=seed)
+    shutil.copy("clips/train/a/2.avi", "clips/test/a/3.avi")
+
+    assert withheld(recording=INDEPENDENT) == {"train/a/2.avi"}

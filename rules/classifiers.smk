@@ -7,7 +7,7 @@ CLASSIFIER_INPUTS = {
     "looks": files(LOOKS),
     "looks_encoder": files(LOOKS_ENCODER),
     "source_features": computed(classifiers.source_features),
-    "source": files(SOURCE),
+    "source": computed(classifiers.source_list),
     "matches": computed(classifiers.matches),
 }
 

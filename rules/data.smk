@@ -95,11 +95,56 @@ rule select_split:
         " --problem-tables {input.problem_tables} --out {output.out}"
 
 
+rule extract_thumbnails:
+    input:
+        videos=PROBED,
+        frames="results/frames/{stage}/{dataset}/shard-{shard}.h5",
+    output:
+        out="results/frames/{stage}/{dataset}/thumbnails-{shard}.h5",
+    log:
+        "logs/data/extract_thumbnails/{stage}-{dataset}-shard-{shard}.log",
+    benchmark:
+        "benchmarks/data/extract_thumbnails/{stage}-{dataset}-shard-{shard}.tsv"
+    conda:
+        ENVIRONMENT
+    resources:
+        **SHARD,
+    params:
+        version=results_version("extract_thumbnails"),
+        root=root,
+    shell:
+        "python -m pipelines.data.extract_thumbnails --videos {input.videos}"
+        " --frames {input.frames} --root={params.root:q} --out {output.out}"
+
+
+rule extract_test_thumbnails:
+    input:
+        manifest=SPLIT,
+    output:
+        out="results/data/{dataset}/test_thumbnails/{split}.h5",
+    log:
+        "logs/data/extract_test_thumbnails/{dataset}-{split}.log",
+    benchmark:
+        "benchmarks/data/extract_test_thumbnails/{dataset}-{split}.tsv"
+    conda:
+        ENVIRONMENT
+    resources:
+        **SHARD,
+    params:
+        version=results_version("extract_test_thumbnails"),
+        root=root,
+    shell:
+        "python -m pipelines.data.extract_test_thumbnails --manifest {input.manifest}"
+        " --split {wildcards.split} --root={params.root:q} --out {output.out}"
+
+
 rule select_source:
     input:
         settings=settings_of(data.select_source),
         manifests=files("results/data/{splits}.parquet", data.select_source),
         tested=files("results/data/{tested}.parquet", data.select_source),
+        test_thumbnails=files("results/data/{test_thumbnails}.h5", data.select_source),
+        thumbnails=files("results/frames/{thumbnails}.h5", data.select_source),
     output:
         out="results/data/sources/{source}.parquet",
     log:
@@ -111,7 +156,30 @@ rule select_source:
         ENVIRONMENT
     shell:
         "python -m pipelines.data.select_source {input.settings} --manifests {input.manifests}"
-        " --tested {input.tested} --out {output.out}"
+        " --tested {input.tested} --test-thumbnails {input.test_thumbnails}"
+        " --thumbnails {input.thumbnails} --out {output.out}"
+
+
+rule select_unscreened:
+    """List a source with any test footage, for the classifiers, which screen their own sample."""
+    input:
+        manifests=computed(data.source_manifests),
+    output:
+        out="results/data/unscreened/{source}.parquet",
+    log:
+        "logs/data/select_unscreened/{source}.log",
+    benchmark:
+        "benchmarks/data/select_unscreened/{source}.tsv"
+    localrule: True
+    conda:
+        ENVIRONMENT
+    params:
+        version=results_version("select_unscreened"),
+        parts=computed(data.unscreened_parts),
+        withheld=computed(data.withheld_list),
+    shell:
+        "python -m pipelines.data.select_unscreened --parts={params.parts:q}"
+        " --withheld {params.withheld} --manifests {input.manifests} --out {output.out}"
 
 
 rule report_overlap:

@@ -115,8 +115,6 @@ def _fit_to_folder(
     probed = read_manifest(Path("results/data", file.name, f"splits/{SPLIT}.parquet"))
     notices.name_unreadable(file, videos, probed)
     source_ids = read_source(source)
-    if file.is_scored and len(source_ids) == len(probed):
-        log.warning(notices.NOTHING_LEFT_OUT)
     frames = converted(file.resolved()[1]["frames"], FramesConfig, "frames")
     clips = _usable([video for video in probed if video.video_id in source_ids], frames, method)
     num_labelled = _count_labelled(file)

@@ -14,12 +14,6 @@ from pipelines.video.segments import recording_id
 
 log = logging.getLogger(__name__)
 
-NOTHING_LEFT_OUT = (
-    "No video was recognised as a copy of a test clip, or is named like its group. Re-encoded "
-    "copies and other footage of a test recording can't always be recognised, and would inflate "
-    "the score: name them like their group, or remove them"
-)
-
 
 def name_unreadable(file: SettingsFile, videos: Videos, probed: Sequence[ProbedVideo]) -> None:
     usable = {recording_id(video.video_id) for video in probed}

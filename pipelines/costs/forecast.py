@@ -63,7 +63,7 @@ QUICK_MINUTES = 60
 SMALL_RULES = (
     *("probe_videos", "fit_clusters", "assign_pseudolabels", "fit_encoder", "classify_vectors"),
     *("learn_classifiers", "classify_videos", "compare_motion", "predict_videos"),
-    "label_with_teacher",
+    *("label_with_teacher", "extract_thumbnails", "extract_test_thumbnails"),
 )
 # CPU seconds by rule, as (per video, per second of video).
 SECONDS_BY_VIDEO = {

@@ -1,88 +1,135 @@
-"""Find the videos of a source that would leak another dataset's test clips."""
+"""Find the videos of a source that would leak test clips."""
 
 import posixpath
 import re
-from collections import Counter, defaultdict
-from collections.abc import Sequence
-from dataclasses import replace
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path, PurePosixPath
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from pipelines.data.manifest import ProbedVideo
+from pipelines.video.probed_files import ProbedFile
+from pipelines.video.segments import frames_of, recording_id
 
-# Any folder may have a `1.mp4` or `0037.mp4`. Larger numbers are ids, as in Something-Something.
-MAX_COUNTER = 1000
+if TYPE_CHECKING:
+    from pipelines.video.thumbnails import Thumbnails
+
+# Return a video's thumbnails, or None if it can't be decoded.
+ReadThumbnails = Callable[[ProbedFile], "Thumbnails | None"]
 
 
 class TestClips(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The labelled dataset whose test clips stay out of a source."""
+    """The labelled dataset and split whose test clips stay out of a source."""
 
     __test__ = False  # for pytest
 
     root: str
-    splits: tuple[str, ...]
+    split: str
     recording: str = ""  # the dataset's regular expression for a clip's group
 
 
-def leaking_videos(
-    videos: Sequence[ProbedVideo], root: str, clips: Sequence[ProbedVideo], tested: TestClips
-) -> set[str]:
-    """Return the ids of the `videos` that are copies of test clips, or of their recordings.
+def held_out_clips(clips: Sequence[ProbedVideo], split: str) -> list[ProbedVideo]:
+    """Return a split's test clips, and the other clips of their groups."""
+    groups = {clip.group for clip in clips if clip.roles.get(split) == "test"} - {None, ""}
+    return [clip for clip in clips if clip.roles.get(split) == "test" or clip.group in groups]
 
-    A copy has a clip's bytes or frames, or else its name and length, as after transcoding. With a
-    name such as `1.mp4`, it must also look alike. The segments of a recording leak together.
+
+def leaking_videos(
+    videos: Sequence[ProbedFile], root: str, clips: Sequence[ProbedVideo], tested: TestClips
+) -> set[str]:
+    """Return the ids of the `videos` that are exact copies of `clips`, or named like their group.
+
+    The segments of a recording leak together.
     """
-    tests = [clip for clip in clips if "test" in map(clip.roles.get, tested.splits)]
-    groups = {clip.group for clip in tests if clip.group}
-    held = [*tests, *(clip for clip in clips if clip.group in groups)]
-    checksums = {clip.checksum for clip in held}
-    stem_counts = Counter(PurePosixPath(path).stem for path in {clip.path for clip in clips})
-    names = {(_identifying_name(clip.path, stem_counts), clip.num_frames) for clip in held}
-    files = _whole_files(videos)
+    checksums = {clip.checksum for clip in clips}
+    groups = {clip.group for clip in clips if clip.group}
     leaking = {
-        file.path
-        for file in files
-        if file.checksum in checksums
-        or any((name, file.num_frames) in names for name in _path_endings(file.path))
-        or not groups.isdisjoint(_possible_groups(file.path, tested.recording))
+        video.path
+        for video in videos
+        if video.checksum in checksums
+        or not groups.isdisjoint(_possible_groups(video.path, tested.recording))
     }
-    remaining = [file for file in files if file.path not in leaking]
-    leaking |= _with_same_frames(remaining, root, held, tested.root)
-    leaking |= _similar_namesakes(remaining, root, held, tested.root)
+    whole = (video for video in videos if recording_id(video.video_id) == video.video_id)
+    remaining = [video for video in whole if video.path not in leaking]
+    leaking |= _with_same_frames(remaining, root, clips, tested.root)
     return {video.video_id for video in videos if video.path in leaking}
 
 
-def _whole_files(videos: Sequence[ProbedVideo]) -> list[ProbedVideo]:
-    """Return one row for each file, with the frames of all its segments."""
-    num_frames = Counter[str]()
-    for video in videos:
-        num_frames[video.path] += video.num_frames
-    by_path = {video.path: video for video in videos}
-    return [replace(video, num_frames=num_frames[path]) for path, video in by_path.items()]
+def training_examples(clips: Sequence[ProbedVideo], split: str) -> list[ProbedVideo]:
+    """Return the shortest clip of each training group, for `with_test_footage`."""
+    trained = (clip for clip in clips if clip.roles.get(split) == "train" and clip.group)
+    by_length = sorted(trained, key=lambda clip: -clip.duration_seconds)
+    return [*{clip.group: clip for clip in by_length}.values()]
 
 
-def _identifying_name(path: str, stem_counts: Counter[str]) -> str:
-    """Return a clip's name, with its folders if the name is a small number or is shared.
+def with_test_footage(
+    videos: Sequence[ProbedFile],
+    read_video: ReadThumbnails,
+    labelled: Sequence[ProbedVideo],
+    read_clip: ReadThumbnails,
+    split: str,
+) -> set[str]:
+    """Return the ids of the videos and segments that show a held-out clip.
 
-    >>> [_identifying_name(f"wave/{stem}.mp4", Counter()) for stem in ("0001", "day3_1")]
-    ['wave/0001', 'day3_1']
+    A recording that shows all of a test group's several clips is that group's recording, and leaks
+    whole as if it were named like it. That doesn't hold if it also shows a training group.
     """
-    plain = _without_extension(path)
-    is_counter = plain.name.isdecimal() and int(plain.name) < MAX_COUNTER
-    if not is_counter and stem_counts[plain.name] <= 1:
-        return plain.name
-    return str(plain) if len(plain.parts) > 1 else ""
+    clips = held_out_clips(labelled, split)
+    shown = shown_clips(videos, read_video, clips, read_clip)
+    groups, by_path = defaultdict(set), defaultdict[str, set[str]](set)
+    for clip in clips:
+        groups[clip.group or clip.video_id].add(clip.video_id)
+    for video in videos:
+        if video.video_id in shown:
+            by_path[video.path] |= shown[video.video_id]
+    several = [group for group in groups.values() if len(group) > 1]
+    paths = {path for path, ids in by_path.items() if any(group <= ids for group in several)}
+    recordings = [video for video in videos if video.path in paths]
+    shared = shown_clips(recordings, read_video, training_examples(labelled, split), read_clip)
+    paths -= {video.path for video in recordings if video.video_id in shared}
+    return {*shown, *(video.video_id for video in recordings if video.path in paths)}
 
 
-def _without_extension(path: str) -> PurePosixPath:
-    return PurePosixPath(posixpath.splitext(path)[0])  # `with_suffix` refuses the path ".".
+def shown_clips(
+    videos: Sequence[ProbedFile],
+    read_video: ReadThumbnails,
+    clips: Iterable[ProbedFile],
+    read_clip: ReadThumbnails,
+) -> dict[str, set[str]]:
+    """Map the videos and segments that show footage of some of the `clips` to these, by id."""
+    from pipelines.video.shared_footage import ClipIndex  # slow to load
+
+    if not videos:
+        return {}
+    readable = {clip.video_id: thumbnails for clip in clips if (thumbnails := read_clip(clip))}
+    if not readable:
+        return {}
+    clip_ids, index = [*readable], ClipIndex([*readable.values()])
+    return {
+        video_id: {clip_ids[number] for number in shown}
+        for run in _consecutive(videos, read_video)
+        for video_id, shown in zip(run, index.shown_by([*run.values()]), strict=True)
+        if shown
+    }
 
 
-def _path_endings(path: str) -> list[str]:
-    """Return a path without its extension, and without more and more of its first folders."""
-    parts = _without_extension(path).parts
-    return ["/".join(parts[start:]) for start in range(len(parts))]
+def _consecutive(
+    videos: Iterable[ProbedFile], read: ReadThumbnails
+) -> Iterator[dict[str, "Thumbnails"]]:
+    """Yield each video, or run of consecutive segments, since a clip may span several."""
+    run: dict[str, Thumbnails] = {}
+    position = "", 0
+    for video in sorted(videos, key=lambda video: (video.shard, video.video_id)):
+        frames = frames_of(video.video_id)
+        if run and position != (video.path, frames.start):
+            yield run
+            run = {}
+        if thumbnails := read(video):
+            run[video.video_id], position = thumbnails, (video.path, frames.stop)
+    if run:
+        yield run
 
 
 def _possible_groups(path: str, recording: str) -> set[str]:
@@ -93,7 +140,7 @@ def _possible_groups(path: str, recording: str) -> set[str]:
     >>> sorted(_possible_groups("lab/day3_cam1.mp4", "day[0-9]+"))
     ['day3', 'day3_cam1', 'lab', 'lab/day3_cam1']
     """
-    plain = _without_extension(path)
+    plain = PurePosixPath(posixpath.splitext(path)[0])  # `with_suffix` refuses the path ".".
     parts = plain.parts
     names = {"/".join(parts[start:end]) for end in range(len(parts) + 1) for start in range(end)}
     names |= {re.sub(r"_\d{4}$", "", name) for name in names}
@@ -103,9 +150,9 @@ def _possible_groups(path: str, recording: str) -> set[str]:
 
 
 def _with_same_frames(
-    videos: Sequence[ProbedVideo], root: str, clips: Sequence[ProbedVideo], clips_root: str
+    videos: Sequence[ProbedFile], root: str, clips: Sequence[ProbedFile], clips_root: str
 ) -> set[str]:
-    """Return the paths of the `videos` that have the frames of a clip."""
+    """Return the paths of the `videos` that have exactly the frames of a clip, even a still one."""
     from pipelines.video.identical_clips import identical_clips  # slow to load
 
     shapes = {(clip.num_frames, clip.height, clip.width) for clip in clips}
@@ -118,26 +165,3 @@ def _with_same_frames(
     copies = identical_clips(Path(), [*paths_by_file, *clip_files]) if paths_by_file else []
     files = {file for same in copies if not clip_files.isdisjoint(same) for file in same}
     return {path for file, path in paths_by_file.items() if file in files}
-
-
-def _similar_namesakes(
-    videos: Sequence[ProbedVideo], root: str, clips: Sequence[ProbedVideo], clips_root: str
-) -> set[str]:
-    """Return the paths of the `videos` that look like a clip of the same name and length."""
-    from pipelines.video.similar_clips import similar_to_any  # slow to load
-
-    originals = _by_name_and_length(clips)
-    copies = set()
-    for key, paths in _by_name_and_length(videos).items():
-        if key in originals:
-            paths_by_file = {Path(root, path): path for path in paths}
-            clip_files = [Path(clips_root, path) for path in originals[key]]
-            copies |= {paths_by_file[file] for file in similar_to_any([*paths_by_file], clip_files)}
-    return copies
-
-
-def _by_name_and_length(videos: Sequence[ProbedVideo]) -> dict[tuple[str, int], set[str]]:
-    paths = defaultdict(set)
-    for video in videos:
-        paths[PurePosixPath(video.path).stem, video.num_frames].add(video.path)
-    return paths

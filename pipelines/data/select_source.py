@@ -1,23 +1,32 @@
 """Command: list the pretraining videos: the training and unlabelled videos of selected splits.
 
-A split's test videos are never included, nor are classes in `exclude_classes`. Training videos
-can be excluded too. Labels are used only for class exclusion and the supervised baseline.
+A split's test videos are never included, nor are classes in `exclude_classes`, nor the user's
+videos that show test footage. Training videos can be excluded too. Labels are used only for class
+exclusion and the supervised baseline.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from pathlib import Path
 from typing import Annotated, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
-from pipelines.data.held_out_videos import TestClips, leaking_videos
+from pipelines.data.held_out_videos import (
+    ReadThumbnails,
+    TestClips,
+    held_out_clips,
+    leaking_videos,
+    with_test_footage,
+)
 from pipelines.data.manifest import ProbedVideo, read_manifest
 from pipelines.data.splits import videos_in_role, videos_in_share
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.parquet import read_rows, write_rows
 from pipelines.settings.datasets import SOURCE_ROLES
+from pipelines.video.probed_files import ProbedFile
 
 
 class SourceVideo(NamedTuple):
@@ -46,7 +55,7 @@ class PartConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     roles: tuple[str, ...] = SOURCE_ROLES  # roles to include
     exclude_classes: tuple[str, ...] = ()  # in the dataset's spelling; MotionFit, section 4.4
     percent: Annotated[int, msgspec.Meta(ge=1, le=100)] = 100  # percentage of videos to use
-    tested: TestClips | None = None  # test clips to leave out, see `leaking_videos`
+    tested: tuple[TestClips, ...] | None = None  # test clips whose footage is left out
     root: str = ""  # the dataset's folder, if `tested` is set
 
 
@@ -54,27 +63,26 @@ class SelectSource(Arguments):
     manifests: Files  # manifests of the contributing splits
     parts: tuple[PartConfig, ...]  # the selection from each manifest, in the same order
     out: Output
-    tested: Files = ()  # manifests with the test clips that parts leave out
+    tested: Files = ()  # the manifest of each entry in the parts' `tested`
+    test_thumbnails: Files = ()  # of the clips in `tested`, in the same order
+    thumbnails: Files = ()  # of the parts that have `tested`
     withheld: Path | None = None  # lists the ids of further videos to leave out
 
 
 def main(args: SelectSource) -> None:
     labels: dict[str, str | None] = {}
-    num_left_out = 0
     for path, part in zip(args.manifests, args.parts, strict=True):
-        videos = selected = _select(path, part)
+        videos = _select(path, part)
         if part.tested:
-            videos = _without_tests(selected, part.root, args.tested, part.tested)
-        num_left_out += len(selected) - len(videos)
+            videos = _without_tests(videos, part.root, part.tested, args)
         labels |= {video.video_id: video.label for video in videos}
     for video_id in msgspec.json.decode(args.withheld.read_bytes()) if args.withheld else ():
         labels.pop(video_id, None)
     log.info("source: %d videos", len(labels))
-    if not num_left_out:
-        # With the stamp of a source without test clips, later jobs reuse their former outputs.
-        parts = tuple(replace(part, tested=None, root="") for part in args.parts)
-        args = replace(args, parts=parts, tested=())
-    write_source(args.out, labels, args.stamp())
+    # The stamp omits the screening, so that later jobs reuse their outputs if the list is the same.
+    parts = tuple(replace(part, tested=None, root="") for part in args.parts)
+    unscreened = SelectSource(args.manifests, parts, args.out, withheld=args.withheld)
+    write_source(args.out, labels, unscreened.stamp())
 
 
 def _select(path: Path, part: PartConfig) -> list[ProbedVideo]:
@@ -93,23 +101,54 @@ def _select(path: Path, part: PartConfig) -> list[ProbedVideo]:
 
 
 def _without_tests(
-    videos: list[ProbedVideo], root: str, manifests: Files, tested: TestClips
+    videos: list[ProbedVideo], root: str, splits: Sequence[TestClips], args: SelectSource
 ) -> list[ProbedVideo]:
-    clips = [clip for path in manifests for clip in read_manifest(path)]
-    leaking = leaking_videos(videos, root, clips, tested)
-    if len(leaking) == len(videos):
+    leaking, read_video = set[str](), _thumbnail_reader(args.thumbnails)
+    for tested, manifest, thumbnails in zip(splits, args.tested, args.test_thumbnails, strict=True):
+        labelled = read_manifest(manifest, "select_split")
+        clips = held_out_clips(labelled, tested.split)
+        # The split has already decided on its own training clips.
+        trained = {clip.video_id for clip in labelled if clip.roles.get(tested.split) == "train"}
+        candidates = [video for video in videos if video.video_id not in trained]
+        leaking |= leaking_videos(candidates, root, clips, tested)
+        read_clip = _thumbnail_reader([thumbnails])
+        leaking |= with_test_footage(candidates, read_video, labelled, read_clip, tested.split)
+    kept = [video for video in videos if video.video_id not in leaking]
+    if not kept:
         raise DatasetError(
-            f"{root}: expected videos to pretrain on, found only the test clips of {tested.root} "
-            "and their recordings; add others"
+            f"{root}: expected videos to pretrain on, found only the test clips of "
+            f"{splits[0].root} and their recordings; add others, or test on fewer splits"
         )
     if leaking:
+        log.info("left out: %s", ", ".join(sorted(leaking)))
         files = sorted({video.path for video in videos if video.video_id in leaking})
-        log.info("left out: %s", ", ".join(files))
+        is_divided = len({video.path for video in videos}) < len(videos)
         log.warning(
-            f"{len(files)} videos stay out of the pretraining, as test clips, their copies or "
-            f"their recordings: {listed(files, 3)}"
+            f"{len(leaking)} of {len(videos)} {'videos and segments' if is_divided else 'videos'} "
+            "stay out of the pretraining, as they show test footage or are named like a test "
+            f"clip's group: {listed(files, 3)}"
         )
-    return [video for video in videos if video.video_id not in leaking]
+    return kept
+
+
+def _thumbnail_reader(paths: Sequence[Path]) -> ReadThumbnails:
+    """Return a reader that holds one file in memory, for videos in the order of their shards."""
+    # These are slow to load.
+    from pipelines.io.features_store import FeatureStore, VideoFeatures, read_features
+    from pipelines.video.thumbnails import Thumbnails
+
+    path_of = {key: path for path in paths for key in FeatureStore([path]).video_ids}
+
+    @lru_cache(1)
+    def shard(path: Path) -> dict[str, VideoFeatures]:
+        return {rows.video_id: rows for rows in read_features(path)}
+
+    def read(video: ProbedFile) -> Thumbnails | None:
+        if not (path := path_of.get(video.video_id)):
+            return None
+        return Thumbnails.of_features(shard(path)[video.video_id], video.fps)
+
+    return read
 
 
 if __name__ == "__main__":

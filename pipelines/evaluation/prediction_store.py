@@ -20,7 +20,7 @@ class PredictionRow(NamedTuple):
     """One row per test video, sorted by id.
 
     The stamp also has `classes`, a JSON list of the class names in the order of the probabilities.
-    Small classifiers add `unlabelled`, with clip counts.
+    Small classifiers add `unlabelled`, with clip counts, and `screened_by`.
     """
 
     video_id: str

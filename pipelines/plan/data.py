@@ -1,13 +1,17 @@
 """Settings for `rules/data.smk`: from annotations and files to manifests and sources."""
 
 import json
+from functools import cache
 from pathlib import Path
 
 from pipelines.data.demo import repair_annotations
-from pipelines.plan.datasets import parts
+from pipelines.io.errors import PipelineError
+from pipelines.plan.datasets import parts, whole_source
 from pipelines.plan.plan import Plan
 from pipelines.plan.stage import Stage, scratch_file
-from pipelines.settings.datasets import parse_entry
+from pipelines.plan.video import decode_frames
+from pipelines.settings.datasets import UNLABELLED, SourceEntry, parse_entry
+from pipelines.settings.sections import Section
 
 # Follows the target's name in the overlap of a table that does not read the target's source.
 NO_SOURCE = "-no-source"
@@ -51,27 +55,25 @@ def select_split(plan: Plan, dataset: str, split: str) -> Stage:
     return Stage({"videos": plan.datasets.lists(dataset).splits[split], "split": split})
 
 
-def select_source(plan: Plan, source: str) -> Stage:
-    datasets, settings, splits, tested = plan.datasets, [], [], []
-    for entry in parts(source):
-        dataset = datasets.dataset_of_view(entry.name)
-        part = {
+def part_settings(plan: Plan, source: str) -> list[Section]:
+    """Return each part's `PartConfig`, without test clips."""
+    return [
+        {
             "split": entry.split,
             "roles": entry.roles,
-            "exclude_classes": datasets.excluded_classes(entry.name),
+            "exclude_classes": plan.datasets.excluded_classes(entry.name),
             "percent": entry.percent,
         }
-        if target := _tests_excluded_by(plan, entry.name):
-            labelled = plan.dataset(target)
-            recording = plan.settings.datasets[labelled].get("recording", "")
-            clips = {"root": plan.root(labelled), "splits": plan.splits(target)}
-            part |= {"root": plan.root(dataset), "tested": clips | {"recording": recording}}
-            tested += [f"{labelled}/splits/{split}" for split in plan.splits(target)]
-        settings.append(part)
-        splits.append(f"{dataset}/splits/{entry.split}")
-    # Only then, so that the settings of other sources stay as they are.
-    inputs = {"splits": splits, "tested": tested} if tested else {"splits": splits}
-    return Stage({"parts": settings} | _withheld_from(plan, source), "", **inputs)
+        for entry in parts(source)
+    ]
+
+
+def unscreened_parts(plan: Plan, source: str) -> str:
+    return json.dumps(part_settings(plan, source))
+
+
+def withheld_list(plan: Plan, source: str) -> str:
+    return _withheld_from(plan, source).get("withheld", "")
 
 
 def _withheld_from(plan: Plan, source: str) -> dict[str, str]:
@@ -83,9 +85,88 @@ def _withheld_from(plan: Plan, source: str) -> dict[str, str]:
     return {"withheld": scratch_file(json.dumps(ids))} if ids else {}
 
 
-def _tests_excluded_by(plan: Plan, name: str) -> str:
-    """Return the target whose test clips a view leaves out; "" for other views and datasets."""
-    return str(plan.settings.views.get(name, {}).get("exclude_tests_of", ""))
+def source_manifests(plan: Plan, source: str) -> list[str]:
+    return [f"results/data/{split}.parquet" for split in _source_splits(plan, source)]
+
+
+def _source_splits(plan: Plan, source: str) -> list[str]:
+    dataset_of = plan.datasets.dataset_of_view
+    return [f"{dataset_of(entry.name)}/splits/{entry.split}" for entry in parts(source)]
+
+
+def select_source(plan: Plan, source: str) -> Stage:
+    settings: Section = {"parts": part_settings(plan, source), **_withheld_from(plan, source)}
+    stage = Stage(settings, splits=_source_splits(plan, source))
+    entries = screened_parts(plan, source)
+    if not entries:
+        return stage
+    splits = _tested_splits(plan, source)
+    tested = [
+        {"root": plan.root(dataset), "split": split}
+        | {"recording": plan.settings.datasets[dataset].get("recording", "")}
+        for dataset, split in splits
+    ]
+    frames, thumbnails = decode_frames(plan, plan.preset(next(iter(splits.values())))), []
+    for entry, part in zip(parts(source), stage.settings["parts"], strict=True):
+        if entry in entries:
+            dataset = plan.datasets.dataset_of_view(entry.name)
+            part |= {"root": plan.root(dataset), "tested": tested}
+            has_motion = not plan.settings.datasets[dataset].get("photos")
+            shards = plan.datasets.shards_with_jobs(dataset) if has_motion else []
+            thumbnails += [f"{frames}/{dataset}/thumbnails-{shard}" for shard in shards]
+    stage.made_from |= {
+        "tested": [f"{dataset}/splits/{split}" for dataset, split in splits],
+        "test_thumbnails": [f"{dataset}/test_thumbnails/{split}" for dataset, split in splits],
+        "thumbnails": [*dict.fromkeys(thumbnails)],
+    }
+    return stage
+
+
+@cache
+def screened_parts(plan: Plan, source: str) -> list[SourceEntry]:
+    """Return the parts of a source that are searched for test footage."""
+    return [
+        entry
+        for entry in parts(source)
+        if _is_users(plan, entry.name)
+        and any(_may_leak(plan, entry, *tested) for tested in _tested_splits(plan, source))
+    ]
+
+
+def _is_users(plan: Plan, name: str) -> bool:
+    """Return whether a dataset or view has the user's videos, or asks to be screened."""
+    adapter = plan.settings.datasets[plan.datasets.dataset_of_view(name)]["adapter"]
+    is_asked = plan.settings.views.get(name, {}).get("exclude_tests_of")
+    return adapter in ("csv", "folder") or bool(is_asked)
+
+
+def _may_leak(plan: Plan, entry: SourceEntry, dataset: str, split: str) -> bool:
+    """Return whether a part has other videos than the training clips of a tested split."""
+    is_same = (plan.datasets.dataset_of_view(entry.name), entry.split) == (dataset, split)
+    return not is_same or bool(plan.datasets.lists(dataset).roles[split, UNLABELLED])
+
+
+def _tested_splits(plan: Plan, source: str) -> dict[tuple[str, str], str]:
+    """Return the datasets and splits on which a source's networks are tested, each with a target.
+
+    Targets with the same source share its networks, so it must leak none of their test clips.
+    """
+    datasets, whole = plan.datasets, whole_source(source)
+    names = [entry.name for entry in parts(source)]
+    tested: dict[tuple[str, str], str] = {}
+    for target, values in [*plan.settings.targets.items()]:
+        if [parse_entry(entry).name for entry in values["source"]] != names:
+            continue
+        dataset = plan.dataset(target)
+        try:
+            datasets.check(dataset)
+        except PipelineError:
+            continue  # A target whose files are missing has no score.
+        for split in () if datasets.adapter(dataset).is_generated else plan.splits(target):
+            is_source = whole_source(datasets.source(target, split)) == whole
+            if is_source and datasets.lists(dataset).roles[split, "test"]:
+                tested.setdefault((dataset, split), target)
+    return tested
 
 
 def report_overlap(plan: Plan, target: str) -> Stage:
@@ -94,7 +175,12 @@ def report_overlap(plan: Plan, target: str) -> Stage:
     names = [parse_entry(entry).name for entry in entries]
     excluded = [plan.datasets.excluded_classes(name) for name in names]
     settings = {"names": entries, "splits": plan.splits(target), "excluded_classes": excluded}
-    if clean := [entry for entry in entries if _tests_excluded_by(plan, parse_entry(entry).name)]:
+    screened = {
+        part.name
+        for split in (plan.splits(target) if any(_is_users(plan, name) for name in names) else ())
+        for part in screened_parts(plan, plan.datasets.source(target, split))
+    }
+    if clean := [entry for entry, name in zip(entries, names, strict=True) if name in screened]:
         settings["without_tests"] = clean
     return Stage(
         settings,

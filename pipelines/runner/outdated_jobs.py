@@ -1,6 +1,6 @@
 """Jobs that must run again although Snakemake sees no change: forced ones, and wrong results."""
 
-from collections.abc import Container
+from collections.abc import Container, Mapping
 from pathlib import Path
 
 from pipelines.io.atomic import write_text
@@ -10,7 +10,13 @@ from pipelines.plan.job import Snakemake
 from pipelines.plan.rules import Rules
 from pipelines.runner.repeated_work import is_still_forced
 from pipelines.runner.reuse import JobVariables, RunJob
-from pipelines.upgrade.wrong_results import RULES, FinishedJob, explain_wrong_result
+from pipelines.upgrade.wrong_results import RULES, FinishedJob, Settings, explain_wrong_result
+
+
+def _has_test_footage(settings: Settings, stamp: Mapping[str, str]) -> bool:
+    from pipelines.labs.classifiers.unlabelled_clips import used_test_footage  # slow to load
+
+    return used_test_footage(settings, stamp)
 
 
 class OutdatedJobs:
@@ -31,7 +37,9 @@ class OutdatedJobs:
         if name not in RULES or not Path(job.output[0]).exists():
             return False
         planned = self._rules.job(job.rule, frozenset(job.wildcards.items()))
-        finished = FinishedJob([*map(Path, job.output)], lambda: planned.stage.settings)
+        finished = FinishedJob(
+            [*map(Path, job.output)], lambda: planned.stage.settings, _has_test_footage
+        )
         if reason := explain_wrong_result(name, finished):
             self._outputs_by_reason.setdefault(reason, set()).add(str(job.output[0]))
         return bool(reason)

@@ -6,7 +6,7 @@ all results of a command: raise its `RESULTS_VERSION`.
 
 import json
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -21,6 +21,8 @@ class FinishedJob(NamedTuple):
     outputs: Sequence[Path]
     # Returns today's settings. An export has none yet: they depend on a Snakemake checkpoint.
     plan_settings: Callable[[], Settings]
+    # Searches a classifier's unlabelled clips for test footage, given its settings and stamp.
+    has_test_footage: Callable[[Settings, Mapping[str, str]], bool] = lambda settings, stamp: False
 
 
 class WrongResult(NamedTuple):
@@ -37,15 +39,25 @@ def _read_stamp(path: Path) -> dict[str, str]:
     return read_stamp(path)
 
 
-def _used_test_recordings(settings: Settings, predictions: Path) -> bool:
-    """Up to 0.6, a classifier's unlabelled clips were neither screened nor counted."""
-    return bool(settings.get("clip_folders")) and "unlabelled" not in _read_stamp(predictions)
-
-
-def _has_unscreened_runs(job: FinishedJob) -> bool:
+def _classifier_runs(job: FinishedJob) -> Iterator[tuple[Settings, dict[str, str]]]:
+    """Yield the settings and stamp of each run that had unlabelled clips."""
     settings = job.plan_settings()
-    runs = settings.get("runs", [{"settings": settings, "out": job.outputs[0]}])
-    return any(_used_test_recordings(run["settings"], Path(run["out"])) for run in runs)
+    for run in settings.get("runs", [{"settings": settings, "out": job.outputs[0]}]):
+        if run["settings"].get("clip_folders"):
+            yield run["settings"], _read_stamp(Path(run["out"]))
+
+
+def _used_test_recordings(job: FinishedJob) -> bool:
+    """Up to 0.6, a classifier's unlabelled clips were neither screened nor counted."""
+    return any("unlabelled" not in stamp for _, stamp in _classifier_runs(job))
+
+
+def _used_test_footage(job: FinishedJob) -> bool:
+    """Up to 0.15, a classifier's unlabelled clips were screened only by name and scene."""
+    return any(
+        "screened_by" not in stamp and job.has_test_footage(settings, stamp)
+        for settings, stamp in _classifier_runs(job)
+    )
 
 
 def _has_independent_verdicts(job: FinishedJob) -> bool:
@@ -88,8 +100,13 @@ def _shared_a_teacher(job: FinishedJob) -> bool:
 WRONG_RESULTS = (
     WrongResult(
         ("classify_videos", "learn_classifiers"),
-        _has_unscreened_runs,
+        _used_test_recordings,
         "release 0.6 or earlier also trained on unlabelled clips of test recordings",
+    ),
+    WrongResult(
+        ("classify_videos", "learn_classifiers", "label_with_teacher"),
+        _used_test_footage,
+        "release 0.15 or earlier also trained on unlabelled clips that show test footage",
     ),
     WrongResult(
         ("export_model", "export_fast_model"),

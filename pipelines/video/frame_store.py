@@ -5,6 +5,7 @@ eighth of the space of raw frames, and gives 15 times faster random access than 
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Annotated, ClassVar, NamedTuple
 
@@ -13,14 +14,14 @@ import numpy as np
 import simplejpeg
 from numpy.typing import NDArray
 
-from pipelines.io.arrays import IntArray
+from pipelines.io.arrays import GrayArray, IntArray
 from pipelines.io.hdf5 import write_checked
 from pipelines.io.parquet import read_rows
 from pipelines.settings.storage import FrameCodec
 from pipelines.settings.values import Size
 from pipelines.upgrade.shards import upgrade_frames
 from pipelines.video import h264
-from pipelines.video.decoding import FrameArray, TimedFrame
+from pipelines.video.decoding import FrameArray, TimedFrame, grey
 from pipelines.video.ragged_store import (
     PacketWriter,
     ShardLayout,
@@ -32,6 +33,7 @@ from pipelines.video.ragged_store import (
 VERSION = 1
 # libjpeg takes a slower path within this distance of its buffer's end.
 JPEG_LOOKAHEAD_BYTES = 3072
+GREYS_PER_READ = 256
 
 # `frame[rows, columns]` is an RGB crop (H, W, 3), which must not be modified.
 CroppableFrame = FrameArray | h264.YuvFrame
@@ -165,6 +167,23 @@ class FrameStore(ShardReader):
             return self.rows(video_id, rows)
         frames = self._decode_h264(video_id, sorted(set(rows)))
         return [frames[row] for row in rows]
+
+    def greys(self, video_id: str, frame_indices: IntArray, min_px: int) -> Iterator[GrayArray]:
+        """Yield greyscale frames, which may be reduced to sides of at least `min_px`."""
+        sides = {"min_height": min_px, "min_width": min_px}
+        decode = partial(simplejpeg.decode_jpeg, colorspace="gray", fastdct=True, **sides)
+        for start in range(0, len(frame_indices), GREYS_PER_READ):
+            indices = frame_indices[start : start + GREYS_PER_READ]
+            if self.has_codec(video_id, "h264"):
+                yield from map(grey, self.read(video_id, indices))
+                continue
+            packets = self.packets(video_id, "jpeg", indices.tolist(), JPEG_LOOKAHEAD_BYTES)
+            with self.damage(self.locate(video_id).shard):
+                try:
+                    frames = [decode(packet) for packet in packets]
+                except ValueError as error:
+                    raise OSError(f"a frame cannot be decoded: {error}") from error
+            yield from (frame[..., 0] for frame in frames)
 
     def times(self, video_id: str) -> NDArray[np.float64]:
         """Return each frame's time in seconds since the video's first frame, shape (T,)."""

@@ -270,7 +270,8 @@ def test_the_stamp_has_the_declared_fields(produced, file):
     for name in stamp.keys() - fields:
         assert f"`{name}`" in Stamp.__doc__ + declarations(file.artifact)[0].__doc__
     # The rule pretrain has a command for each objective, and learn_classifiers reports overlaps.
-    command = (SHARED_COMMANDS | {"export_network": "pretrain"}).get(file.rule, file.rule)
+    renamed = {"export_network": "pretrain", "select_unscreened": "select_source"}
+    command = (SHARED_COMMANDS | renamed).get(file.rule, file.rule)
     assert stamp["module"].split(".")[-1].startswith((command, "report_overlap"))
     assert all(isinstance(value, str) for value in stamp.values())
 

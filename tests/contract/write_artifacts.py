@@ -40,7 +40,7 @@ ARTIFACTS = {
     "problems": ("*.problems *.skipped", "video.probed_files:Problem"),
     "manifest": ("build_manifest.out select_split.out", "data.manifest:ProbedVideo"),
     "action boxes": ("list_action_boxes.out", "data.listing:ActionBox"),
-    "source": ("select_source.out", "data.select_source:SourceVideo"),
+    "source": ("select_source.out select_unscreened.out", "data.select_source:SourceVideo"),
     "overlap": ("report_overlap.out *.overlap", "data.report_overlap:Overlap"),
     "recordings": ("*_recordings.csv", "labs.datasets.recording_summary:SummaryRow"),
     "frames": ("decode_frames.out", "video.frame_store:FrameLayout"),
@@ -59,6 +59,7 @@ ARTIFACTS = {
     "vectors": ("encode_fisher.out", "trajectories.encode_fisher:VectorsLayout"),
     "features": (
         "extract_features.out describe_*.out encode_videos.out encode_frames.out "
+        "extract_*thumbnails.out "
         "compare_motion.out extract_student_inputs.out extract_student_inputs.appearance",
         "io.features_store:FeaturesLayout",
     ),

@@ -15,8 +15,9 @@ POOL = {
     "targets": {"mine": {"preset": "smoke", "source": ["mine", "pool"]}},
 }
 FRAMES = {"probe_videos": 1, "decode_frames": 1, "index_frames": 1}
-LISTED = FRAMES | {"select_split": 1, "select_source": 1}
-TRAINED = LISTED | {"finetune": 1, "test_model": 1}
+SELECTED = FRAMES | {"select_split": 1, "select_source": 1}
+LISTED = SELECTED | {"extract_thumbnails": 1}
+TRAINED = SELECTED | {"extract_test_thumbnails": 1, "finetune": 1, "test_model": 1}
 FILES = (
     "results/evaluation/mine/random/split1/seed0/test.parquet",
     "results/data/sources/mine.split1+pool.all.parquet",

@@ -56,7 +56,7 @@ def main(args: LearnClassifiers) -> None:
             files |= {"out": planned.out, "model": Path(planned.out).with_suffix(".safetensors")}
             if planned.source:
                 parts = args.source_manifests, planned.source, source
-                select_source.main(select_source.SelectSource(*parts, tested=(args.manifest,)))
+                select_source.main(select_source.SelectSource(*parts))
                 files |= {"source": source, "source_features": args.source_features}
                 files["matches"] = compared_motion()
             if planned.sees_looks:

@@ -4,21 +4,30 @@ The default model and its student share this protocol. Each clip is judged on it
 verdict does not depend on the other unlabelled clips, and the time is linear in their number.
 """
 
+import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
+from functools import cache, partial
 from pathlib import Path, PurePosixPath
-from typing import NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
-from pipelines.data.manifest import ProbedVideo
+from pipelines.data.held_out_videos import shown_clips
+from pipelines.data.manifest import ProbedVideo, read_manifest
 from pipelines.data.splits import videos_in_role
 from pipelines.io.csv_rows import composed
-from pipelines.io.errors import ConfigError
+from pipelines.io.errors import ConfigError, PipelineError, UnreadableVideoError
+from pipelines.io.features_store import CACHES, FeatureStore, cached_arrays
+from pipelines.io.provenance import results_version
 from pipelines.labs.datasets.class_folders import recordings_of
 from pipelines.labs.datasets.scene_groups import describe_scenes
 from pipelines.settings.datasets import CsvOptions
-from pipelines.video.probed_files import read_probed
+from pipelines.video.probed_files import ProbedFile, read_probed
+
+if TYPE_CHECKING:
+    from pipelines.video.thumbnails import Thumbnails
 
 STAMP_KEY = "unlabelled"
 
@@ -34,7 +43,7 @@ class ClipFolder(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Screening(NamedTuple):
     """The verdict on some unlabelled clips."""
 
-    excluded: set[str]  # They share a recording with a held-out clip.
+    excluded: set[str]  # They share a recording or footage with a held-out clip.
     unverified: set[str]  # They are kept, but only their scene says that they share none.
 
 
@@ -48,7 +57,7 @@ class UnlabelledUse(msgspec.Struct, frozen=True):
     num_used: int = 0
 
     def as_stamp(self) -> dict[str, str]:
-        return {STAMP_KEY: msgspec.json.encode(self).decode()}
+        return {STAMP_KEY: msgspec.json.encode(self).decode(), "screened_by": "footage"}
 
     @classmethod
     def of_stamp(cls, stamp: Mapping[str, str]) -> "UnlabelledUse":
@@ -56,6 +65,20 @@ class UnlabelledUse(msgspec.Struct, frozen=True):
 
 
 def screen(
+    clip_ids: Collection[str],
+    videos: Sequence[ProbedVideo],
+    split: str,
+    held_out: Collection[str],
+    folders: Sequence[ClipFolder],
+) -> Screening:
+    """Find the unlabelled clips that share a recording or footage with a `held_out` video."""
+    excluded, unverified = _of_recordings(clip_ids, videos, split, held_out, folders)
+    labelled = {video.video_id for video in videos_in_role(videos, split, ["train", "test"])}
+    copies = _with_footage_of(held_out, {*clip_ids} - labelled - excluded, folders)
+    return Screening(excluded | copies, unverified - copies)
+
+
+def _of_recordings(
     clip_ids: Collection[str],
     videos: Sequence[ProbedVideo],
     split: str,
@@ -74,20 +97,84 @@ def screen(
     candidates = {*clip_ids} - labelled.keys()
     if not candidates or not held_out:
         return Screening(set(), set())
-    paths, files = {}, {}
-    for folder in folders:
-        for video in (video for shard in folder.probed for video in read_probed(Path(shard))):
-            paths[video.video_id] = video.path
-            files[video.video_id] = Path(folder.root, video.path).as_posix()
+    paths, files = _read_folders(folders)
     if ungrouped := {key: paths[key] for key in candidates - groups.keys() if key in paths}:
         groups |= _named_groups(ungrouped, {*groups.values()}, folders[0].recording)
     held_out_groups = {groups[key] for key in held_out if key in groups}
     excluded = {key for key in candidates if groups.get(key) in held_out_groups}
     unnamed = ungrouped.keys() - groups.keys()
     if unnamed:
-        nearest = _nearest_labelled(sorted(unnamed), sorted(labelled), files)
+        nearest = _nearest_labelled(
+            sorted(unnamed), sorted(labelled), {key: file.path for key, file in files.items()}
+        )
         excluded |= {key for key, other in nearest.items() if other in held_out}
     return Screening(excluded, unnamed - excluded)
+
+
+def _read_folders(folders: Sequence[ClipFolder]) -> tuple[dict[str, str], dict[str, ProbedFile]]:
+    """Return each video's path within its folder, and its record with the whole path."""
+    paths, files = {}, {}
+    for folder in folders:
+        for video in (video for shard in folder.probed for video in read_probed(Path(shard))):
+            paths[video.video_id] = video.path
+            files[video.video_id] = replace(video, path=Path(folder.root, video.path).as_posix())
+    return paths, files
+
+
+def _with_footage_of(
+    held_out: Collection[str], candidates: Collection[str], folders: Sequence[ClipFolder]
+) -> set[str]:
+    files = _read_folders(folders)[1] if held_out and candidates else {}
+    videos, clips = (
+        [files[key] for key in sorted(files.keys() & ids)] for ids in (candidates, held_out)
+    )
+    return {*shown_clips(videos, _thumbnails, clips, partial(_thumbnails, is_clip=True))}
+
+
+def used_test_footage(settings: Mapping[str, Any], stamp: Mapping[str, str]) -> bool:
+    """Return whether a finished run had test footage that only its content gives away."""
+    if settings["role"] != "test" or settings["labels"]["test_clips"]:
+        return False
+    inputs = json.loads(stamp["inputs"])
+    manifest = next(Path(path) for path in inputs if path.endswith(".parquet"))
+    features = frozenset(Path(path) for path in inputs if path.startswith("results/descriptors/"))
+    folders = msgspec.convert(settings["clip_folders"], tuple[ClipFolder, ...])
+    with suppress(PipelineError):  # The files have changed, so the run is repeated anyway.
+        return _has_test_footage(manifest.absolute(), settings["split"], features, folders)
+    return False
+
+
+@cache  # The runs of a split share the answer.
+def _has_test_footage(
+    manifest: Path, split: str, features: frozenset[Path], folders: Sequence[ClipFolder]
+) -> bool:
+    videos = read_manifest(manifest)
+    tests, trained = (
+        {video.video_id for video in videos_in_role(videos, split, [role])}
+        for role in ("test", "train")
+    )
+    copies = _with_footage_of(tests, FeatureStore(features).video_ids - tests - trained, folders)
+    return bool(copies - _of_recordings(copies, videos, split, tests, folders).excluded)
+
+
+def _thumbnails(video: ProbedFile, is_clip: bool = False) -> "Thumbnails | None":
+    """Return a file's thumbnails, which are cached for the other runs; None if it is damaged."""
+    from pipelines.video.thumbnails import CLIP_FPS, SEARCHED_FPS, Thumbnails, decode_thumbnails
+
+    fps = CLIP_FPS if is_clip else SEARCHED_FPS
+    folder = CACHES["extract_thumbnails"] / _cache_version()
+    with suppress(UnreadableVideoError):
+        arrays = cached_arrays(
+            folder / f"{video.checksum}-{video.fps:g}-{fps:g}.npz",
+            lambda: decode_thumbnails(Path(), video, fps)._asdict(),
+        )
+        return Thumbnails._make(arrays[name][()] for name in Thumbnails._fields)
+    return None
+
+
+@cache
+def _cache_version() -> str:
+    return results_version("extract_thumbnails")
 
 
 def _named_groups(paths: Mapping[str, str], groups: set[str], pattern: str) -> dict[str, str]:

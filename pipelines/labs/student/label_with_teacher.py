@@ -26,7 +26,8 @@ RESULTS_VERSION = 2
 class StudentTarget(NamedTuple):
     """The student's training clips.
 
-    The stamp's `is_mirrored` says whether flips keep the class; `unlabelled` has clip counts.
+    The stamp's `is_mirrored` says whether flips keep the class; `unlabelled` has clip counts,
+    and `screened_by` says how test clips were recognised among them.
     """
 
     video_id: str

@@ -1,12 +1,28 @@
+"""Test footage stays out of a source, and other footage of the same camera stays in."""
+
 from dataclasses import replace
+from pathlib import Path
 
 import cv2
 import numpy as np
 import pytest
 
-from pipelines.data.held_out_videos import TestClips, leaking_videos
-from pipelines.data.manifest import ProbedVideo
+from pipelines.data import extract_test_thumbnails, extract_thumbnails, select_source
+from pipelines.data.held_out_videos import TestClips, held_out_clips, leaking_videos
+from pipelines.data.manifest import ProbedVideo, write_manifest
+from pipelines.io.errors import DatasetError
+from pipelines.settings.clips import FramesConfig
+from pipelines.video import decode_frames
+from pipelines.video.probed_files import write_probed
 from pipelines.video.segments import segment_ids
+from tests.footage import FPS, converted, footage, probed, segments, write
+
+SPARSE = FramesConfig(size=(56, 75), target_fps=6.25)
+
+
+@pytest.fixture(autouse=True)
+def _in_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
 
 
 def video(path, checksum, num_frames=12, group=None, role="unlabelled"):
@@ -17,11 +33,11 @@ def video(path, checksum, num_frames=12, group=None, role="unlabelled"):
     )
 
 
-def test_copies_and_recordings_of_test_clips_leak(tmp_path, make_video):
-    make_video(tmp_path / "clips/a/day3/x.avi", seed=1)
-    make_video(tmp_path / "clips/a/day3/y.avi", seed=2)
-    make_video(tmp_path / "pool/remuxed.mp4", seed=1)
-    make_video(tmp_path / "pool/unrelated.avi", seed=3)
+def test_exact_copies_and_named_recordings_leak(make_video):
+    make_video(Path("clips/a/day3/x.avi"), seed=1)
+    make_video(Path("clips/a/day3/y.avi"), seed=2)
+    make_video(Path("pool/remuxed.mp4"), seed=1)
+    make_video(Path("pool/x.avi"), seed=3)
     clips = [
         video("a/day3/x.avi", "x", group="day3", role="test"),
         video("a/day3/y.avi", "y", group="day3"),
@@ -29,90 +45,137 @@ def test_copies_and_recordings_of_test_clips_leak(tmp_path, make_video):
     ]
     leaking = [
         *(video("copy.avi", "x"), video("of_its_group.avi", "y"), video("remuxed.mp4", "1")),
-        *(video("x.webm", "2"), video("day3/cam.mp4", "3", 99), video("lab_day3_b.mp4", "4", 99)),
+        *(video("day3/cam.mp4", "2", 99), video("lab_day3_b.mp4", "3", 99)),
+        video("day3_0001.mp4", "4", 99),
+        *(
+            replace(video("day3.mp4", "5"), video_id=key)
+            for key in segment_ids("day3", 200, 10, 10)
+        ),
     ]
     others = [
-        *(video("unrelated.avi", "5"), video("training.avi", "z", 99)),
-        *(video("x.mov", "6", 99), video("day30.mp4", "7", 99), video("day4.mp4", "8", 99)),
+        *(video("x.avi", "6"), video("training.avi", "z", 99)),
+        *(video("day30.mp4", "7", 99), video("day4.mp4", "8", 99)),
     ]
-    tested = TestClips(str(tmp_path / "clips"), ("s",), recording=r"day\d+")
+    tested = TestClips("clips", "s", recording=r"day\d+")
 
-    ids = leaking_videos([*leaking, *others], str(tmp_path / "pool"), clips, tested)
+    ids = leaking_videos([*leaking, *others], "pool", held_out_clips(clips, "s"), tested)
 
     assert ids == {leak.video_id for leak in leaking}
 
 
+def filmed(name, frames, fps=FPS, **annotations):
+    return probed(write(Path(f"{name}.avi"), frames, fps), **annotations)
+
+
+def is_kept(videos, clips, config=SPARSE, codec="jpeg"):
+    """Run the commands of the rules, and return for each video whether it is in the source."""
+    files, source, tested, frames, pixels, test_pixels, out = map(Path, "abcdefg")
+    write_probed(files, videos, {})
+    write_manifest(source, videos, {})
+    write_manifest(tested, clips, {})
+    shard = {"root": Path(), "videos": files, "out": frames, "skipped": Path("skipped")}
+    decode_frames.main(decode_frames.DecodeFrames(config, codec, **shard))
+    extract_thumbnails.main(extract_thumbnails.ExtractThumbnails(Path(), files, frames, pixels))
+    extract_test_thumbnails.main(
+        extract_test_thumbnails.ExtractTestThumbnails(Path(), tested, "s", test_pixels)
+    )
+    part = select_source.PartConfig("s", tested=(TestClips(".", "s"),), root=".")
+    select_source.main(
+        select_source.SelectSource((source,), (part,), out, (tested,), (test_pixels,), (pixels,))
+    )
+    return [video.video_id in select_source.read_source(out) for video in videos]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seconds", [0.7, 3])
+def test_converted_copies_stay_out_and_other_footage_stays_in(seconds):
+    frames = footage(1, seconds)
+    copies = [
+        filmed("small", converted(frames, FPS, (48, 48))),
+        filmed("fewer_frames", converted(frames, 15), 15),
+        filmed("more_frames", converted(frames, 30)[:-1], 30),
+        filmed("slow_motion", frames, FPS // 2),
+        filmed("square", [frame[:, 12:84].copy() for frame in frames]),
+        filmed("padded", [np.pad(frame, [(12, 12), (0, 0), (0, 0)]) for frame in frames]),
+    ]
+    others = [
+        *(filmed(f"day{seed}/clip", footage(seed, seconds)) for seed in range(2, 8)),
+        filmed("same_motion_elsewhere", footage(1, seconds, scene=1)),
+        filmed("still", frames[:1] * len(frames)),
+    ]
+
+    kept = is_kept([*copies, *others], [filmed("clip", frames, role="test")])
+
+    assert kept == [False] * len(copies) + [True] * len(others)
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize(
-    ("clip", "candidate", "is_copy"),
+    ("config", "codec"),
     [
-        ("a/1.avi", "1.mp4", False),
-        ("a/0037.avi", "monday/0037.mp4", False),
-        ("a/take.avi", "take.mp4", False),  # Another class has that name too.
-        ("a/1.avi", "small/a/1.mp4", True),
-        ("a/take.avi", "a/take.mp4", True),
-        ("a/74225.avi", "74225.mp4", True),
+        (SPARSE, "jpeg"),
+        (FramesConfig(size=64), "h264"),
+        (FramesConfig(size=64, max_frames=20), "jpeg"),
+        (FramesConfig(size=64, target_fps=1), "jpeg"),
     ],
 )
-def test_only_a_distinctive_name_identifies_a_copy_by_itself(clip, candidate, is_copy):
-    clips = [video(clip, "x", role="test"), video("b/take.avi", "y", role="train")]
-
-    ids = leaking_videos([video(candidate, "z")], "pool", clips, TestClips("clips", ("s",)))
-
-    assert bool(ids) == is_copy
-
-
-def film(path, seed, speed=1, prepare=lambda frame: frame):
-    """Write a fixed camera's view of a disc that moves from a random place."""
-    background = cv2.resize(np.random.default_rng(0).integers(0, 120, (6, 8, 3), "u1"), (128, 96))
-    start, step = np.random.default_rng(seed).uniform([[40, 25], [-3, -2]], [[88, 70], [3, 2]])
-    frames = [
-        prepare(cv2.circle(background.copy(), centre.astype(int), 14, (255, 255, 255), -1))
-        for centre in start + speed * np.outer(range(12), step)
+def test_only_the_segments_that_show_a_clip_stay_out(config, codec):
+    frames = footage(1, 30)
+    cuts = {"inside": (6.1, 8), "across": (19.3, 20.8), "trained": (26, 29)}
+    clips = [
+        filmed(name, converted(frames[round(start * FPS) : round(end * FPS)], 25), 25, role=role)
+        for (name, (start, end)), role in zip(cuts.items(), ["test", "test", "train"], strict=True)
     ]
-    path.parent.mkdir(parents=True, exist_ok=True)
-    writer = cv2.VideoWriter(path, cv2.VideoWriter.fourcc(*"mp4v"), 12, frames[0].shape[1::-1])
-    for frame in frames:
-        writer.write(frame)
-    writer.release()
+
+    kept = is_kept(segments(filmed("uncut", frames), 5), clips, config, codec)
+
+    assert kept == [True, False, True, False, False, True]
 
 
-@pytest.mark.parametrize("speed", [0, 1])
-def test_a_common_name_identifies_a_copy_that_looks_alike(tmp_path, speed):
-    film(tmp_path / "clips/wave/17.mp4", 1, speed)
-    film(tmp_path / "pool/17.avi", 1, speed, lambda frame: cv2.resize(frame, (48, 48)))
-    film(tmp_path / "pool/square/17.mp4", 1, speed, lambda frame: frame[:, 16:112].copy())
-    bars = (16, 16), (0, 0), (0, 0)
-    film(tmp_path / "pool/padded/17.mp4", 1, speed, lambda frame: np.pad(frame, bars))
-    film(tmp_path / "pool/monday/17.mp4", 2, speed)
-    copies = {"17.avi", "square/17.mp4", "padded/17.mp4"}
-    pool = [video(path, path) for path in (*copies, "monday/17.mp4")]
-    clips, tested = [video("wave/17.mp4", "x", role="test")], str(tmp_path / "clips")
+@pytest.mark.slow
+def test_a_piece_of_a_clip_stays_out():
+    frames = footage(1, 12)
+    pieces = [filmed(f"piece{n}", frames[40 * n : 40 * n + 40]) for n in range(6)]
 
-    ids = leaking_videos(pool, str(tmp_path / "pool"), clips, TestClips(tested, ("s",)))
+    kept = is_kept(pieces, [filmed("clip", frames[: 8 * FPS], role="test")])
 
-    assert ids == copies
+    assert kept == [False] * 4 + [True] * 2
 
 
-def test_the_segments_and_pieces_of_a_test_recording_leak():
-    clips = [video("a/day3/1.avi", "x", group="day3", role="test")]
-    clips.append(video("a/long.avi", "y", num_frames=24, role="test"))
-    segments = [
-        replace(video(f"{name}.mp4", name), video_id=segment_id)
-        for name in ("day3", "long", "day4")
-        for segment_id in segment_ids(name, 200, 10, 10)
-    ]
-    pieces = [video("day3_0001.mp4", "1"), video("day4_0003.mp4", "2")]
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("third", "expected"),
+    [
+        (None, [False] * 4),
+        ("train", [False, False, True, True]),  # The split divides this recording.
+        ("test", [False, False, True, True]),  # The group is more than this recording.
+    ],
+)
+def test_the_recording_of_a_test_group_stays_out_whole(third, expected):
+    frames = footage(1, 20)
+    clips = [filmed(n, frames[n : n + 40], role="test", group="a") for n in (20, 120)]
+    if third == "train":
+        clips.append(filmed("third", frames[320:360], role=third, group="b"))
+    elif third == "test":
+        clips.append(filmed("third", footage(2, 2), role=third, group="a"))
+    videos = [*segments(filmed("uncut", frames), 5), filmed("other", footage(3, 2))]
 
-    ids = leaking_videos([*segments, *pieces], "pool", clips, TestClips("clips", ("s",)))
-
-    assert ids == {leak.video_id for leak in (*segments[:4], pieces[0])}
+    assert is_kept(videos, clips) == [*expected, True]
 
 
-def test_the_same_motion_in_another_scene_is_no_copy(tmp_path, make_video):
-    make_video(tmp_path / "clips/wave/1.avi", seed=1)
-    make_video(tmp_path / "pool/1.avi", seed=2)
-    clips, tested = [video("wave/1.avi", "x", role="test")], str(tmp_path / "clips")
+@pytest.mark.slow
+@pytest.mark.parametrize("has_clock", [False, True])
+def test_still_footage_stays_in_beside_a_still_clip(has_clock):
+    frames = [frame.copy() for frame in footage(1, 1)[:1] * (20 * FPS)]
+    for index, frame in enumerate(frames if has_clock else []):
+        cv2.putText(frame, f"{index // FPS:02d}", (2, 11), cv2.FONT_HERSHEY_PLAIN, 0.8, (255,) * 3)
+    clip = filmed("clip", converted(frames[:80], FPS), role="test")
 
-    pool = [video("1.avi", "y")]
+    assert all(is_kept(segments(filmed("uncut", frames[10 * FPS :]), 5), [clip]))
 
-    assert not leaking_videos(pool, str(tmp_path / "pool"), clips, TestClips(tested, ("s",)))
+
+def test_a_source_of_only_test_footage_is_refused():
+    frames = footage(1, 1)
+
+    with pytest.raises(DatasetError, match="only the test clips"):
+        is_kept([filmed("copy", converted(frames, FPS))], [filmed("clip", frames, role="test")])

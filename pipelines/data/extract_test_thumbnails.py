@@ -1,0 +1,28 @@
+"""Command: store the thumbnails of a split's clips for which `select_source` searches."""
+
+from functools import partial
+from pathlib import Path
+
+from pipelines.data.extract_thumbnails import write_thumbnails
+from pipelines.data.held_out_videos import held_out_clips, training_examples
+from pipelines.data.manifest import read_manifest
+from pipelines.io.command import Arguments, Output, run
+from pipelines.video.thumbnails import CLIP_FPS, decode_thumbnails
+
+
+class ExtractTestThumbnails(Arguments):
+    root: Path
+    manifest: Path
+    split: str
+    out: Output
+
+
+def main(args: ExtractTestThumbnails) -> None:
+    labelled = read_manifest(args.manifest, "select_split")
+    clips = [*held_out_clips(labelled, args.split), *training_examples(labelled, args.split)]
+    read = partial(decode_thumbnails, args.root, fps=CLIP_FPS)
+    write_thumbnails(args.out, clips, read, args.stamp())
+
+
+if __name__ == "__main__":
+    run(main, ExtractTestThumbnails)

@@ -1,0 +1,245 @@
+"""Find clips within other videos, whatever their size, frame rate and compression.
+
+Footage is compared by its changes: its thumbnails minus their temporal mean. A fixed camera's
+background cancels, so other footage of that camera doesn't match, and still footage never does.
+
+1. A matrix product of coarse descriptors gives each window of a video the nearest one of any clip.
+2. That alignment is verified by normalised cross-correlation of the frames around it.
+
+A video is also compared as a whole. That finds the copies that are shorter than a window, play at
+another speed, or are cropped or padded to another aspect ratio.
+"""
+
+from collections.abc import Iterator, Sequence
+from functools import cache
+
+import numpy as np
+
+from pipelines.io.arrays import IntArray
+from pipelines.video.thumbnails import SIDE_PX, Floats, Thumbnails, joined
+
+WINDOW_SECONDS, NUM_BINS, COARSE_PX = 1.0, 4, 6
+CLIP_STRIDE_SECONDS, VIDEO_STRIDE_SECONDS = 0.1, 0.5
+# An orthonormal basis of the bins' changes, which sum to zero.
+_CONTRASTS = np.array([[1, 1, -1, -1], [1, -1, -1, 1], [1, -1, 1, -1]], np.float32) / 2
+BACKGROUND_WEIGHT = 0.3  # in the similarity of descriptors; the changes have the rest
+MIN_SIMILARITY = 0.75
+# Clips of other scenes are skipped, judged by the background of every fifth window.
+SCENE_STEP, MIN_SCENE_CORRELATION = 5, 0.9
+BLOCK_SIZE = 256  # rows of the similarity matrix in memory
+
+NUM_WHOLE_CANDIDATES, MAX_SPEED = 3, 3.0
+# Vertical and horizontal zooms between the aspect ratios 1:1, 4:3 and 16:9; below 1 is padding.
+_FACTORS = (9 / 16, 3 / 4, 4 / 3, 16 / 9)
+ZOOMS = ((1.0, 1.0), *((1.0, zoom) for zoom in _FACTORS), *((zoom, 1.0) for zoom in _FACTORS))
+
+VERIFIED_SECONDS, MIN_FRAMES = 4.0, 3
+MAX_SHIFT_SECONDS = 0.1
+SHIFTS = np.linspace(-MAX_SHIFT_SECONDS, MAX_SHIFT_SECONDS, 7)
+MIN_BACKGROUND_CORRELATION = 0.98
+# Of the changes. Noise lowers it for faint ones, and a repeated action can reach 0.9.
+MIN_CORRELATION, MIN_FAINT_CORRELATION, FAINT_CHANGE = 0.9, 0.8, 2.5
+# Of the differences of consecutive frames. Any two slow drifts have similar changes.
+MIN_STEP_CORRELATION = 0.4
+MIN_CHANGE = 0.25  # root mean square, in grey levels; less may be a pattern of the compression
+MIN_CHANGING_VALUES = 20  # pixels times frames; fewer correlate by chance
+# A timestamp changes only a few pixels of the first or last rows, and alike in all footage.
+TIMESTAMP_ROWS, TIMESTAMP_PIXELS, TIMESTAMP_SHARE = 3, 6, 0.75
+MIN_OVERLAP_SECONDS = 0.05  # An alignment is no more exact.
+
+
+class ClipIndex:
+    """One or more clips to search for."""
+
+    def __init__(self, clips: Sequence[Thumbnails]) -> None:
+        self._clips = clips
+        self._durations = np.array([clip.duration for clip in clips])
+        starts = [_window_starts(clip, CLIP_STRIDE_SECONDS) for clip in clips]
+        self._starts = np.concatenate(starts)
+        self._owners = np.repeat(range(len(clips)), [*map(len, starts)])
+        self._windows = np.vstack([*map(_describe_windows, clips, starts)])
+        is_sampled = np.concatenate([np.arange(len(one)) % SCENE_STEP == 0 for one in starts])
+        self._scenes = self._windows[is_sampled, : COARSE_PX**2]
+        self._scene_owners = self._owners[is_sampled]
+        self._wholes = np.stack([_describe_whole(clip, ZOOMS) for clip in clips])
+
+    def shown_by(self, segments: Sequence[Thumbnails]) -> list[set[int]]:
+        """Return the indices of the clips that each of a recording's consecutive segments shows."""
+        video, bounds = joined(segments)
+        if (original := self._original_of(video)) is not None:
+            return [{original} for _ in segments]
+        shown = [set[int]() for _ in segments]
+        for index, start, end in self._intervals(video):
+            overlaps = np.minimum(end, bounds[1:]) - np.maximum(start, bounds[:-1])
+            for segment_index in np.flatnonzero(overlaps > MIN_OVERLAP_SECONDS):
+                shown[segment_index].add(index)
+        return shown
+
+    def _original_of(self, video: Thumbnails) -> int | None:
+        speeds = self._durations / video.duration
+        is_possible = (speeds < MAX_SPEED) & (speeds > 1 / MAX_SPEED)
+        if not is_possible.any():
+            return None
+        similarities = np.tensordot(self._wholes, _describe_whole(video, ZOOMS[:1])[0], 1)
+        best = similarities.max(axis=1) * is_possible
+        for index in np.argsort(-best)[:NUM_WHOLE_CANDIDATES]:
+            if best[index] < MIN_SIMILARITY:
+                break
+            clip, zoom = self._clips[index], ZOOMS[similarities[index].argmax()]
+            clip = clip._replace(pixels=clip.pixels.astype(np.float32) @ _resampling(SIDE_PX, zoom))
+            # Subsampling makes a duration inexact, so a similar one may mean the same speed.
+            is_as_long = abs(clip.duration - video.duration) < 3 * MAX_SHIFT_SECONDS
+            for speed in (1.0, speeds[index]) if is_as_long else (speeds[index],):
+                if _verified_shift(video.pixels, speed * video.seconds, clip) is not None:
+                    return int(index)
+        return None
+
+    def _intervals(self, video: Thumbnails) -> Iterator[tuple[int, float, float]]:
+        """Yield the index, start and end of each clip that a video shows, if only in part."""
+        covered_until = 0.0
+        for start, row in self._nearest_windows(video):
+            if start + WINDOW_SECONDS <= covered_until:
+                continue
+            index = int(self._owners[row])
+            clip, offset = self._clips[index], start - self._starts[row]
+            # The margin keeps out the frames beside the clip, at any shift.
+            inside = offset + MAX_SHIFT_SECONDS, offset + clip.duration - MAX_SHIFT_SECONDS
+            around = start + (WINDOW_SECONDS + np.array([-1, 1]) * VERIFIED_SECONDS) / 2
+            frames = slice(*np.searchsorted(video.seconds, np.clip(around, *inside)))
+            shift = _verified_shift(video.pixels[frames], video.seconds[frames] - offset, clip)
+            if shift is not None:
+                covered_until = offset - shift + clip.duration
+                yield index, offset - shift, covered_until
+
+    def _nearest_windows(self, video: Thumbnails) -> Iterator[tuple[float, int]]:
+        """Yield the start of each window that is similar to a clip's, and that window's row."""
+        starts = _window_starts(video, VIDEO_STRIDE_SECONDS)
+        for first in range(0, len(starts) if len(self._windows) else 0, BLOCK_SIZE):
+            block = starts[first : first + BLOCK_SIZE]
+            windows = _describe_windows(video, block)
+            rows = self._rows_in_scenes_of(windows)
+            if not len(rows):
+                continue
+            is_most = len(rows) > len(self._windows) / 2  # Then copying them would cost more.
+            similarities = windows @ (self._windows if is_most else self._windows[rows]).T
+            nearest = similarities.argmax(axis=1)
+            is_similar = similarities[np.arange(len(block)), nearest] > MIN_SIMILARITY
+            nearest = nearest if is_most else rows[nearest]
+            yield from zip(block[is_similar].tolist(), nearest[is_similar].tolist(), strict=True)
+
+    def _rows_in_scenes_of(self, windows: Floats) -> IntArray:
+        """Return the rows of the clips that have a background like that of one of the windows."""
+        similarities = (windows[:, : COARSE_PX**2] @ self._scenes.T).max(axis=0)
+        has_scene = np.zeros(len(self._clips), bool)
+        has_scene[self._scene_owners[similarities > MIN_SCENE_CORRELATION * BACKGROUND_WEIGHT]] = (
+            True
+        )
+        return np.flatnonzero(has_scene[self._owners])
+
+
+def _window_starts(video: Thumbnails, stride: float) -> Floats:
+    return np.arange(0, video.duration - WINDOW_SECONDS + 1e-3, stride)
+
+
+def _describe_windows(video: Thumbnails, starts: Floats) -> Floats:
+    if not len(starts):
+        return np.empty((0, NUM_BINS * COARSE_PX**2), np.float32)
+    first, stop = np.searchsorted(video.seconds, (starts[0], starts[-1] + WINDOW_SECONDS))
+    frames = slice(max(0, first - 1), stop + 1)
+    coarse = video.pixels[frames].astype(np.float32) @ _resampling(COARSE_PX, ZOOMS[0])
+    return _descriptors(_binned(video.seconds[frames], coarse, starts, WINDOW_SECONDS))
+
+
+def _describe_whole(video: Thumbnails, zooms: Sequence[tuple[float, float]]) -> Floats:
+    step = max(1, len(video.seconds) // (16 * NUM_BINS))
+    (bins,) = _binned(video.seconds[::step], video.pixels[::step], np.zeros(1), video.duration)
+    return _descriptors(np.stack([bins @ _resampling(COARSE_PX, zoom) for zoom in zooms]))
+
+
+def _binned(times: Floats, pixels: Floats, starts: Floats, seconds: float) -> Floats:
+    """Return the mean frames of each window's bins, shape (windows, NUM_BINS, pixels)."""
+    # Each frame lasts until halfway to the next. A bin is a difference of the integral over time.
+    edges = np.hstack([min(starts[0], times[0]), (times[1:] + times[:-1]) / 2, times[-1]])
+    pixels = pixels.astype(np.float64)
+    areas = pixels * np.diff(edges)[:, None]
+    bounds = starts[:, None] + np.linspace(0, seconds, NUM_BINS + 1)
+    rows = np.searchsorted(edges[1:-1], bounds)
+    integral = (areas.cumsum(axis=0) - areas)[rows] + pixels[rows] * (bounds - edges[rows])[
+        ..., None
+    ]
+    return (np.diff(integral, axis=1) * NUM_BINS / seconds).astype(np.float32)
+
+
+def _descriptors(bins: Floats) -> Floats:
+    """Return a unit vector for each window, of its mean frame and its changes."""
+    bins = _centred(bins)
+    background = BACKGROUND_WEIGHT**0.5 * _unit(bins.mean(axis=1))
+    return np.hstack([background, (1 - BACKGROUND_WEIGHT) ** 0.5 * _unit(_flat(_CONTRASTS @ bins))])
+
+
+def _verified_shift(pixels: Floats, seconds: Floats, clip: Thumbnails) -> float | None:
+    """Return the shift with which frames are a clip's at these seconds; None if they differ."""
+    if len(seconds) < MIN_FRAMES:
+        return None
+    ours = _centred(pixels)
+    changes = _changes(ours)
+    if not _is_distinctive(changes):
+        return None
+    rows = np.searchsorted((clip.seconds[1:] + clip.seconds[:-1]) / 2, seconds + SHIFTS[:, None])
+    shifted = _centred(clip.pixels[rows.min() : rows.max() + 1])[rows - rows.min()]
+    best = int(np.argmax(_unit(_flat(_changes(shifted))) @ _unit(changes.ravel())))
+    # A converted frame rate moves each frame by up to a frame, which matters in fast motion.
+    near = shifted[max(0, best - 1) : best + 2]
+    theirs = near[np.square(near - ours).sum(axis=-1).argmin(axis=0), np.arange(len(ours))]
+    least = MIN_FAINT_CORRELATION if changes.std() < FAINT_CHANGE else MIN_CORRELATION
+    is_same = (
+        _unit(_changes(theirs).ravel()) @ _unit(changes.ravel()) >= least
+        and _unit(ours.mean(axis=0)) @ _unit(theirs.mean(axis=0)) >= MIN_BACKGROUND_CORRELATION
+        and _steps(ours) @ _steps(theirs) >= MIN_STEP_CORRELATION
+    )
+    return float(SHIFTS[best]) if is_same else None
+
+
+def _is_distinctive(changes: Floats) -> bool:
+    energies = np.square(changes).mean(axis=0).reshape(SIDE_PX, SIDE_PX)
+    if energies.mean() < MIN_CHANGE**2:
+        return False
+    num_pixels = energies.sum() ** 2 / np.square(energies).sum()  # the participation ratio
+    outer_share = 1 - energies[TIMESTAMP_ROWS:-TIMESTAMP_ROWS].sum() / energies.sum()
+    is_timestamp = num_pixels < TIMESTAMP_PIXELS and outer_share > TIMESTAMP_SHARE
+    return bool(num_pixels * len(changes) >= MIN_CHANGING_VALUES and not is_timestamp)
+
+
+@cache
+def _resampling(side_px: int, zoom: tuple[float, float]) -> Floats:
+    """Return the matrix that zooms into a thumbnail's centre and resizes it by area averaging."""
+    matrices = []
+    for factor in zoom:
+        edges = SIDE_PX / 2 + np.linspace(-0.5, 0.5, side_px + 1) * SIDE_PX / factor
+        covered = np.diff(np.clip(edges - np.arange(SIDE_PX)[:, None], 0, 1))
+        matrices.append(covered / (edges[1] - edges[0]))
+    return np.kron(*matrices).astype(np.float32)
+
+
+def _centred(pixels: Floats) -> Floats:
+    """Subtract each frame's mean, since flicker is no evidence."""
+    values = pixels.astype(np.float32)
+    return values - values.mean(axis=-1, keepdims=True)
+
+
+def _changes(frames: Floats) -> Floats:
+    return frames - frames.mean(axis=-2, keepdims=True)
+
+
+def _steps(frames: Floats) -> Floats:
+    """Return the differences of frames as one unit vector, in which no single cut dominates."""
+    steps = np.diff(frames, axis=0)
+    return _unit(np.ravel(steps / np.sqrt(np.linalg.norm(steps, axis=1, keepdims=True) + 1e-6)))
+
+
+def _flat(values: Floats) -> Floats:
+    return values.reshape(len(values), -1)
+
+
+def _unit(values: Floats) -> Floats:
+    return values / (np.linalg.norm(values, axis=-1, keepdims=True) + 1e-6)

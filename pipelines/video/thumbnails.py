@@ -1,0 +1,80 @@
+"""Tiny greyscale frames, by which `shared_footage` recognises a video."""
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import cv2
+import numpy as np
+from numpy.typing import NDArray
+
+from pipelines.io.arrays import GrayArray
+from pipelines.io.errors import check_still_there
+from pipelines.io.features_store import VideoFeatures
+from pipelines.video.decoding import grey
+from pipelines.video.frame_store import FrameStore
+from pipelines.video.probed_files import ProbedFile
+from pipelines.video.segment_reader import open_probed
+
+SIDE_PX, READ_PX = 16, 48
+# Only the clips that are searched for need all frames, to have a counterpart for any other frame.
+CLIP_FPS, SEARCHED_FPS = 30.0, 6.0
+# Stored frames that are sparser, fewer or end earlier than this are not used.
+MIN_STORED_FPS, MIN_STORED_FRAMES, MAX_MISSING_SECONDS = 4.0, 5, 0.5
+
+Floats = NDArray[np.floating]
+
+
+class Thumbnails(NamedTuple):
+    seconds: Floats  # (T,), ascending from 0
+    pixels: Floats  # (T, SIDE_PX ** 2), from 0 to 255; the aspect ratio is ignored
+    duration: float  # in seconds, until the last frame ends
+
+    @classmethod
+    def of_features(cls, rows: VideoFeatures, fps: float) -> "Thumbnails":
+        return cls(rows.first_frame / fps, rows.features, (int(rows.last_frame[-1]) + 1) / fps)
+
+    def as_features(self, video: ProbedFile) -> VideoFeatures:
+        """Return rows whose times are counted in frames at the file's nominal rate."""
+        bounds = np.rint(np.append(self.seconds, self.duration) * video.fps).astype(np.int64)
+        return VideoFeatures(video.video_id, bounds[:-1], bounds[1:] - 1, self.pixels)
+
+
+def decode_thumbnails(root: Path, video: ProbedFile, fps: float) -> Thumbnails:
+    """Decode a video at about `fps`; raise an UnreadableVideoError if it is damaged."""
+    check_still_there(root / video.path)
+    fps = max(fps, 2 * MIN_STORED_FRAMES * video.fps / max(1, video.num_frames))
+    with open_probed(root, video, (READ_PX, READ_PX), fps) as reader:
+        frames = [(seconds, _shrunk(grey(pixels))) for seconds, pixels in reader.timed()]
+    seconds, pixels = map(np.array, zip(*frames, strict=True))
+    return Thumbnails(seconds, pixels, seconds[-1] + 1 / reader.fps)
+
+
+def stored_thumbnails(store: FrameStore, video: ProbedFile) -> Thumbnails | None:
+    """Read a video at about `SEARCHED_FPS` from its stored frames, if those suffice."""
+    if store.num_frames.get(video.video_id, 0) < MIN_STORED_FRAMES:
+        return None
+    fps, seconds = store.fps[video.video_id], store.times(video.video_id)
+    duration = float(seconds[-1]) + 1 / fps
+    if (
+        fps < min(MIN_STORED_FPS, video.fps)
+        or duration < video.duration_seconds - MAX_MISSING_SECONDS
+    ):
+        return None
+    step = max(1, min(round(fps / SEARCHED_FPS), len(seconds) // MIN_STORED_FRAMES))
+    indices = np.arange(0, len(seconds), step)
+    pixels = np.array([*map(_shrunk, store.greys(video.video_id, indices, READ_PX))])
+    return Thumbnails(seconds[indices], pixels, duration)
+
+
+def joined(segments: Sequence[Thumbnails]) -> tuple[Thumbnails, Floats]:
+    """Concatenate N consecutive segments; also return the N + 1 seconds that bound them."""
+    bounds = np.cumsum([0.0, *(segment.duration for segment in segments)])
+    seconds = [segment.seconds + start for segment, start in zip(segments, bounds, strict=False)]
+    pixels = np.vstack([segment.pixels for segment in segments])
+    return Thumbnails(np.concatenate(seconds), pixels, bounds[-1]), bounds
+
+
+def _shrunk(frame: GrayArray) -> Floats:
+    small = cv2.resize(frame.astype(np.float32), (SIDE_PX, SIDE_PX), interpolation=cv2.INTER_AREA)
+    return small.ravel().astype(np.float16)

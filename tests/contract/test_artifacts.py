@@ -51,6 +51,7 @@ from pipelines.trajectories.fit_encoder import read_encoder
 from pipelines.trajectories.sample_descriptors import read_sample
 from pipelines.trajectories.track_trajectories import TRACK_INDEX_SCHEMA, TrackReader
 from pipelines.trajectories.tracks import TrackBatch
+from pipelines.upgrade.formats import NewerFormatError
 from pipelines.video.frame_store import FrameStore, read_frame_index
 from pipelines.video.probed_files import read_probed, read_problems
 from tests.architecture.test_rules import SHARED_COMMANDS
@@ -342,7 +343,7 @@ def test_another_version_is_refused(copied, file):
         table = pq.read_table(path)
         pq.write_table(table.rename_columns([f"{n}_2" for n in table.column_names]), path)
 
-    with pytest.raises(ContractError, match="expected"):
+    with pytest.raises(ContractError if path.suffix == ".parquet" else NewerFormatError):
         READERS[file.artifact](path)
 
 

@@ -28,7 +28,8 @@ class _Row(NamedTuple):
     stamp also has `track_use`, JSON that lists the track files and keypoints used and left out.
     With the video network, `variants` has the scores and speed of the compared detectors.
     `training_digests` has a sampled hash of each training recording, and `reviewed` lists those
-    whose events are corrected detections. `num_answers` counts the answers to `motion ask`.
+    whose events are corrected detections. `num_answers` counts the answers to `motion ask`, and
+    `records_format` is the format of these entries.
     """
 
     path: str  # The recording, relative to the dataset's root or absolute.

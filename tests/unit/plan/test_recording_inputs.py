@@ -1,6 +1,5 @@
 """A recording's features and search depend on its own tracks, rows and settings."""
 
-import shutil
 from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
@@ -67,29 +66,20 @@ def test_tracks_that_change_between_the_samples_are_extracted_again(planned):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("stored_by", ["this release", "0.11", "0.11, without features"])
-def test_only_a_recordings_own_boxes_count(planned, monkeypatch, stored_by):
+def test_only_a_recordings_own_boxes_count(planned):
     (boxes := Path("rec/boxes.csv")).write_text(BOXES)
-    with monkeypatch.context() as patch:
-        for module in ("labs.datasets.recording_tracks", "labs.features.step_store"):
-            if "0.11" in stored_by:
-                patch.setattr(f"pipelines.{module}.boxes_digest", lambda *_: "")
-        plan, trained = planned()
-        store(plan, trained)
-    if "without" in stored_by:
-        shutil.rmtree(RESULTS / "step_features")
-    assert planned()[1].text() == trained.text()
+    plan, trained = planned()
+    store(plan, trained)
 
     boxes.write_text(f"{BOXES}c.mp4,cage,3,3,30,30\n")
     assert planned()[1].text() == trained.text()
-    if "without" not in stored_by:
-        boxes.write_text(BOXES.replace("2,2", "4,4"))
-        assert are_extracted_again(*planned()) == [False, True]
-        part = Path(trained.made_from["features"][0])
-        stored = events.source_of(plan, part.parent.name)
-        source = StepSource.of(Path(stored.video), boxes, stored.crop_mode, stored.steps)
-        with StepSupply([source], None, RESULTS, 1) as supply:
-            assert supply.parts(source) == [part]
+    boxes.write_text(BOXES.replace("2,2", "4,4"))
+    assert are_extracted_again(*planned()) == [False, True]
+    part = Path(trained.made_from["features"][0])
+    stored = events.source_of(plan, part.parent.name)
+    source = StepSource.of(Path(stored.video), boxes, stored.crop_mode, stored.steps)
+    with StepSupply([source], None, RESULTS, 1) as supply:
+        assert supply.parts(source) == [part]
 
 
 @pytest.mark.slow

@@ -39,6 +39,18 @@ def _read_stamp(path: Path) -> dict[str, str]:
     return read_stamp(path)
 
 
+def _read_inputs(rule: str, name: str) -> Settings:
+    """Return `made_from` of a job's stored settings. A dry run leaves those of its last run."""
+    path = Path("results/settings", rule, name, "settings.json")
+    return json.loads(path.read_bytes())["made_from"]
+
+
+def _is_unscreened_source(job: FinishedJob) -> bool:
+    """Up to 0.15, a source was searched only for copies, and only by `motion pretrain`."""
+    is_screened = "test_thumbnails" in _read_inputs("select_source", job.outputs[0].stem)
+    return not is_screened and any(part.get("tested") for part in job.plan_settings()["parts"])
+
+
 def _classifier_runs(job: FinishedJob) -> Iterator[tuple[Settings, dict[str, str]]]:
     """Yield the settings and stamp of each run that had unlabelled clips."""
     settings = job.plan_settings()
@@ -69,8 +81,7 @@ def _has_independent_verdicts(job: FinishedJob) -> bool:
 def _is_stale_export(job: FinishedJob) -> bool:
     """Up to 0.11, the list of classifiers had no digests, so it looked unchanged."""
     config = job.outputs[0]
-    stored = Path("results/settings/export_model", config.parent.name.removesuffix("_model"))
-    inputs = json.loads((stored / "settings.json").read_bytes())["made_from"]["files"]
+    inputs = _read_inputs("export_model", config.parent.name.removesuffix("_model"))["files"]
     return any(
         path.name == "classifiers.txt"
         and path.read_bytes().startswith(b"results/")
@@ -107,6 +118,11 @@ WRONG_RESULTS = (
         ("classify_videos", "learn_classifiers", "label_with_teacher"),
         _used_test_footage,
         "release 0.15 or earlier also trained on unlabelled clips that show test footage",
+    ),
+    WrongResult(
+        ("select_source",),
+        _is_unscreened_source,
+        "it was not searched for test footage; only networks that saw some are trained again",
     ),
     WrongResult(
         ("export_model", "export_fast_model"),

@@ -46,6 +46,25 @@ def test_an_export_is_wrong_if_a_list_without_digests_is_newer(
     assert bool(explain_wrong_result("export_model", FinishedJob([model], dict))) == is_wrong
 
 
+@pytest.mark.parametrize(
+    ("made_from", "part", "is_wrong"),
+    [
+        ({}, {"tested": [1]}, True),
+        ({}, {}, False),
+        ({"test_thumbnails": []}, {"tested": [1]}, False),
+    ],
+)
+def test_a_source_is_outdated_until_it_is_screened(
+    tmp_path, monkeypatch, made_from, part, is_wrong
+):
+    monkeypatch.chdir(tmp_path)
+    settings = Path("results/settings/select_source/pool.split1/settings.json")
+    write_text(settings, json.dumps({"made_from": made_from}))
+    job = FinishedJob([Path("results/data/sources/pool.split1.parquet")], lambda: {"parts": [part]})
+
+    assert bool(explain_wrong_result("select_source", job)) == is_wrong
+
+
 @pytest.mark.parametrize(("teacher_split", "is_wrong"), [("", True), ("split1", False)])
 def test_a_table_is_wrong_if_its_teacher_was_shared_unasked(tmp_path, teacher_split, is_wrong):
     table = tmp_path / "ucf101_table5.csv"

@@ -89,10 +89,11 @@ def test_rows_with_one_budget_get_the_same_labels(make_plan, labelled_videos, pr
 
 @pytest.mark.slow
 @pytest.mark.parametrize("table", ["label_efficiency", "table1"])
-@pytest.mark.parametrize(("split", "is_tested"), [("split1", True), ("split2", False)])
+@pytest.mark.parametrize(("split", "is_tested"), [("same", True), ("split1", False)])
 def test_no_teacher_is_scored_on_its_training_videos(make_plan, tmp_path, table, split, is_tested):
     write_ucf101(tmp_path / "data/ucf101")
-    plan = make_plan(targets={"ucf101": {"source": ["ucf101"], "splits": [split]}})
+    target = {"source": ["ucf101"], "splits": ["split2"], "teacher_labels": {"split": split}}
+    plan = make_plan(targets={"ucf101": target})
 
     rows = build_table(plan, "ucf101", table).settings["rows"]
 

@@ -216,7 +216,7 @@ def test_the_image_teacher_is_shared_and_only_fetched_for_rows_that_are_named(ma
         ("name: MERS", "name: Feature regression"),
         ("caption: the labelled videos alone", "caption: labels"),
         ("name: MERS", "name: MERS\n    changes: {clips.num_frames: 2}"),
-        ("rows:\n", "rows:\n  - {method: mosi, name: MoSI, stage: pretrain}\n"),
+        ("rows:\n", "rows:\n  - {method: mosi, name: MoSI}\n"),
     ],
 )
 def test_an_edit_of_table_5_changes_its_settings(rows_of, old, new):

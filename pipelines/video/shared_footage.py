@@ -36,9 +36,13 @@ ZOOMS = ((1.0, 1.0), *((1.0, zoom) for zoom in _FACTORS), *((zoom, 1.0) for zoom
 VERIFIED_SECONDS, MIN_FRAMES = 4.0, 3
 MAX_SHIFT_SECONDS = 0.1
 SHIFTS = np.linspace(-MAX_SHIFT_SECONDS, MAX_SHIFT_SECONDS, 7)
+# Subsampling makes a duration inexact, so a similar one may mean the same speed.
+DURATION_TOLERANCE_SECONDS = 3 * MAX_SHIFT_SECONDS
 MIN_BACKGROUND_CORRELATION = 0.98
 # Of the changes. Noise lowers it for faint ones, and a repeated action can reach 0.9.
 MIN_CORRELATION, MIN_FAINT_CORRELATION, FAINT_CHANGE = 0.9, 0.8, 2.5
+# For two labelled clips, which often repeat an action: pitches from a fixed camera reach 0.96.
+MIN_COPY_CORRELATION = 0.985
 # Of the differences of consecutive frames. Any two slow drifts have similar changes.
 MIN_STEP_CORRELATION = 0.4
 MIN_CHANGE = 0.25  # root mean square, in grey levels; less may be a pattern of the compression
@@ -87,8 +91,7 @@ class ClipIndex:
                 break
             clip, zoom = self._clips[index], ZOOMS[similarities[index].argmax()]
             clip = clip._replace(pixels=clip.pixels.astype(np.float32) @ _resampling(SIDE_PX, zoom))
-            # Subsampling makes a duration inexact, so a similar one may mean the same speed.
-            is_as_long = abs(clip.duration - video.duration) < 3 * MAX_SHIFT_SECONDS
+            is_as_long = abs(clip.duration - video.duration) < DURATION_TOLERANCE_SECONDS
             for speed in (1.0, speeds[index]) if is_as_long else (speeds[index],):
                 if _verified_shift(video.pixels, speed * video.seconds, clip) is not None:
                     return int(index)
@@ -137,6 +140,25 @@ class ClipIndex:
         return np.flatnonzero(has_scene[self._owners])
 
 
+def whole_copies(clips: Sequence[Thumbnails]) -> Iterator[tuple[int, int]]:
+    """Yield the indices of pairs of clips that are the same footage from start to end."""
+    durations = np.array([clip.duration for clip in clips])
+    wholes = np.array([_describe_whole(clip, ZOOMS[:1])[0] for clip in clips])
+    for index, clip in enumerate(clips):
+        is_as_long = abs(durations[:index] - clip.duration) < DURATION_TOLERANCE_SECONDS
+        similarities = wholes[:index] @ wholes[index] * is_as_long
+        for other in np.argsort(-similarities)[:NUM_WHOLE_CANDIDATES].tolist():
+            if similarities[other] < MIN_SIMILARITY:
+                break
+            # Each frame of the sparser clip has a counterpart in the denser one.
+            sparse, dense = sorted((clip, clips[other]), key=lambda one: len(one.seconds))
+            if (
+                _verified_shift(sparse.pixels, sparse.seconds, dense, MIN_COPY_CORRELATION)
+                is not None
+            ):
+                yield other, index
+
+
 def _window_starts(video: Thumbnails, stride: float) -> Floats:
     return np.arange(0, video.duration - WINDOW_SECONDS + 1e-3, stride)
 
@@ -177,7 +199,9 @@ def _descriptors(bins: Floats) -> Floats:
     return np.hstack([background, (1 - BACKGROUND_WEIGHT) ** 0.5 * _unit(_flat(_CONTRASTS @ bins))])
 
 
-def _verified_shift(pixels: Floats, seconds: Floats, clip: Thumbnails) -> float | None:
+def _verified_shift(
+    pixels: Floats, seconds: Floats, clip: Thumbnails, min_correlation: float = 0.0
+) -> float | None:
     """Return the shift with which frames are a clip's at these seconds; None if they differ."""
     if len(seconds) < MIN_FRAMES:
         return None
@@ -193,7 +217,7 @@ def _verified_shift(pixels: Floats, seconds: Floats, clip: Thumbnails) -> float 
     theirs = near[np.square(near - ours).sum(axis=-1).argmin(axis=0), np.arange(len(ours))]
     least = MIN_FAINT_CORRELATION if changes.std() < FAINT_CHANGE else MIN_CORRELATION
     is_same = (
-        _unit(_changes(theirs).ravel()) @ _unit(changes.ravel()) >= least
+        _unit(_changes(theirs).ravel()) @ _unit(changes.ravel()) >= max(least, min_correlation)
         and _unit(ours.mean(axis=0)) @ _unit(theirs.mean(axis=0)) >= MIN_BACKGROUND_CORRELATION
         and _steps(ours) @ _steps(theirs) >= MIN_STEP_CORRELATION
     )

@@ -11,10 +11,10 @@ from numpy.typing import NDArray
 from pipelines.io.arrays import GrayArray
 from pipelines.io.errors import check_still_there
 from pipelines.io.features_store import VideoFeatures
-from pipelines.video.decoding import grey
+from pipelines.video.decoding import VideoReader, grey
 from pipelines.video.frame_store import FrameStore
 from pipelines.video.probed_files import ProbedFile
-from pipelines.video.segment_reader import open_probed
+from pipelines.video.segment_reader import SegmentReader, open_probed
 
 SIDE_PX, READ_PX = 16, 48
 # Only the clips that are searched for need all frames, to have a counterpart for any other frame.
@@ -45,7 +45,11 @@ def decode_thumbnails(root: Path, video: ProbedFile, fps: float) -> Thumbnails:
     check_still_there(root / video.path)
     fps = max(fps, 2 * MIN_STORED_FRAMES * video.fps / max(1, video.num_frames))
     with open_probed(root, video, (READ_PX, READ_PX), fps) as reader:
-        frames = [(seconds, _shrunk(grey(pixels))) for seconds, pixels in reader.timed()]
+        return read_thumbnails(reader)
+
+
+def read_thumbnails(reader: VideoReader | SegmentReader) -> Thumbnails:
+    frames = [(seconds, _shrunk(grey(pixels))) for seconds, pixels in reader.timed()]
     seconds, pixels = map(np.array, zip(*frames, strict=True))
     return Thumbnails(seconds, pixels, seconds[-1] + 1 / reader.fps)
 

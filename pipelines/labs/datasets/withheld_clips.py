@@ -184,7 +184,9 @@ def _infer_scenes(
 
 
 def _find_copies(dataset: str, root: str, states: Mapping[str, str]) -> list[list[str]]:
-    """Return the sets of clips with identical frames. Only new and changed clips are decoded."""
+    """Return the sets of identical or converted clips. Only new and changed clips are decoded."""
+    from pipelines.labs.datasets.converted_clips import with_converted_copies  # slow to load
+
     caches = {1: Digests(dataset, "first_frames"), None: Digests(dataset, "all_frames")}
 
     def cached(clip: str, num_frames: int | None) -> str:
@@ -192,7 +194,8 @@ def _find_copies(dataset: str, root: str, states: Mapping[str, str]) -> list[lis
         return caches[num_frames].get(root, clip, states[clip], compute)
 
     try:
-        return with_equal_frames([*states], cached)
+        identical = with_equal_frames([*states], cached)
     finally:  # An interrupted listing resumes.
         for cache in caches.values():
             cache.save()
+    return with_converted_copies(dataset, root, states, identical)

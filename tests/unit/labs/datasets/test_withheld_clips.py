@@ -3,16 +3,18 @@
 import shutil
 from pathlib import Path
 
+import numpy as np
 import pandas as pd
 import pytest
 
 from pipelines.data.catalog import list_videos
 from pipelines.data.manifest import WITHHELD
 from pipelines.io.errors import DatasetError
-from pipelines.labs.datasets import withheld_clips
+from pipelines.labs.datasets import converted_clips, withheld_clips
 from pipelines.labs.datasets.class_folders import INDEPENDENT
 from pipelines.labs.datasets.random_splits import update_annotations
-from tests.films import copy_packets
+from pipelines.video.decoding import VideoReader
+from tests.films import copy_packets, write_film
 from tests.unit.labs.datasets.test_scene_groups import STANZA, TABLE, film, recordings
 from tests.unit.labs.datasets.test_scene_groups import in_project as in_project
 from tests.unit.plan.conftest import make_plan as make_plan
@@ -83,6 +85,40 @@ def test_a_copy_takes_its_recording_along_and_is_decoded_once(make_video, monkey
         assert len(withheld()) == 2
 
     make_video(Path("clips/original.avi"), seed=7)
+    assert not withheld()
+
+
+def write_take(name, seed, drift_px=0):
+    """Write a square that crosses a fixed camera's view, and drifts downwards."""
+    scene = np.random.default_rng(seed).integers(0, 160, (6, 8, 3), np.uint8)
+    frames = np.stack([scene.repeat(16, axis=0).repeat(16, axis=1)] * 40)
+    for number, frame in enumerate(frames):
+        top = 30 + drift_px * number // 40
+        frame[top : top + 24, 2 * number : 2 * number + 24] = 255
+    Path("clips").mkdir(exist_ok=True)
+    return write_film(Path("clips", name), frames, fps=20)
+
+
+@pytest.mark.parametrize(("side_px", "fps"), [(96, 20), (48, 20), (96, 10)])
+def test_a_converted_copy_is_withheld_but_no_repeated_action(side_px, fps, monkeypatch):
+    with VideoReader(write_take("original.avi", 0), side_px, fps) as frames:
+        write_film(Path("clips/copy.mp4"), [*frames], "libx264", fps)
+    write_take("repeated.avi", 0, drift_px=7)
+    write_take("elsewhere.avi", 1)
+    monkeypatch.setattr("pipelines.io.file_identity.TIME_RESOLUTION_SECONDS", 0)
+    write_table(
+        "video,label,group,split1",
+        *("original.avi,a,1,test", "copy.mp4,a,2,train"),
+        *("repeated.avi,a,3,train", "elsewhere.avi,a,4,train", "damaged.avi,a,5,train"),
+    )
+    assert withheld() == {"copy.mp4"}
+
+    TABLE.write_text(TABLE.read_text().replace("a,1,test", "a,6,test"))
+    with monkeypatch.context() as patch:
+        patch.setattr(converted_clips, "VideoReader", lambda *_: pytest.fail("decoded"))
+        assert withheld() == {"copy.mp4"}
+
+    write_take("copy.mp4", 2)
     assert not withheld()
 
 

@@ -388,6 +388,7 @@ def _export(args: argparse.Namespace) -> None:
         return
     from pipelines.labs.inference.model_folder import check_model_output, joined, write_model
     from pipelines.labs.inference.trained_run import model_card, read_run, test_score
+    from pipelines.labs.inference.training_clips import with_frame_digests
 
     if args.format == "onnx" or (args.format is None and str(args.out).endswith(".onnx")):
         _export_onnx(args)
@@ -402,7 +403,9 @@ def _export(args: argparse.Namespace) -> None:
     check_model_output(args.out)
     warn_of_unused("on a model folder; give it when you use the model", backbone=args.backbone)
     runs = [read_run(Path(path)) for path in args.models]
-    write_model(args.out, *joined(runs), model_card(args.out.name, runs, test_score(runs)))
+    config, arrays = joined(runs)
+    card = model_card(args.out.name, runs, test_score(runs))
+    write_model(args.out, with_frame_digests(config, runs), arrays, card)
     print_line(f"{args.out}: see its README.md for usage")
 
 

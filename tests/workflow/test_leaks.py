@@ -111,8 +111,9 @@ def test_no_score_rests_on_a_planted_leak(tmp_path, monkeypatch, make_video):
             evaluate(model, "clips")
     make_video(Path("grown/a/clean0.avi"), seed=50)
     shutil.copy("clips/subject.avi", "grown/a/renamed.avi")
-    evaluation = evaluate("results/clips_model", "grown")
-    assert (evaluation.num_trained_on, evaluation.confusion.to_numpy().sum()) == (1, 1)
+    copy_packets(Path("clips/subject.avi"), Path("grown/a/remuxed.mkv"), 0)
+    evaluation = evaluate("results/clips_student", "grown")
+    assert (evaluation.num_trained_on, evaluation.confusion.to_numpy().sum()) == (2, 1)
 
     rows = ["video,start,end,label,subject"]
     for number, start in enumerate((3, 5, 7, 8)):

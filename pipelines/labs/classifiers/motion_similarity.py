@@ -212,10 +212,9 @@ class SimilarityClassifier:
             difference = np.linalg.norm(parts - self.volumes[first + nearest, 0])
             if difference <= SAME_VIDEO * np.linalg.norm(parts):
                 scores = self.unlabelled_scores[nearest, None].astype(np.float64)
-        coarse = parts[..., MOTION].reshape(4, 2, 4, 3, 4, 4, -1).sum(axis=(1, 3, 5))
         return Score(
             _softmax(scores, self.logit_scale)[0].astype(np.float32),
-            unit(np.sqrt(coarse).ravel()),
+            _embedding(parts),
             self.logit_scale * self.supervised.familiarity(kernels)[0],
         )
 
@@ -248,6 +247,17 @@ class SimilarityClassifier:
             arrays.get("unlabelled_scores"),
             is_full_band=not arrays["long_waves"][0],
         )
+
+
+def labelled_embeddings(arrays: Mapping[str, NDArray[Any]]) -> FloatArray:
+    """Return the embeddings (N, E) of the labelled references; none for another classifier."""
+    labelled = range(len(arrays.get("supervised.labels", ())))
+    return np.array([_embedding(arrays["known"][row, 0].astype(np.float32)) for row in labelled])
+
+
+def _embedding(parts: FloatArray) -> FloatArray:
+    coarse = parts[..., MOTION].reshape(4, 2, 4, 3, 4, 4, -1).sum(axis=(1, 3, 5))
+    return unit(np.sqrt(coarse).ravel())
 
 
 def balanced_sample(

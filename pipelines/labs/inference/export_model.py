@@ -13,6 +13,7 @@ from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.labs.inference.model import Model
 from pipelines.labs.inference.model_folder import joined, write_model
 from pipelines.labs.inference.trained_run import Speed, model_card, read_run
+from pipelines.labs.inference.training_clips import with_frame_digests
 from pipelines.tables.compare_methods import best_method, read_comparison
 
 
@@ -32,7 +33,7 @@ def main(args: ExportModel) -> None:
     config, arrays = joined([trained])
     speed = measured_speed(Model(config, arrays))
     card = model_card(args.model.name, [trained], score, bool(args.retrained), speed)
-    write_model(args.model, config, arrays, card)
+    write_model(args.model, with_frame_digests(config, [trained]), arrays, card)
 
 
 # Maximum length of the clip used to measure inference time, which grows linearly with length.

@@ -2,22 +2,20 @@
 
 import logging
 from collections.abc import Mapping, Sequence
-from contextlib import closing, suppress
 from dataclasses import dataclass, field
-from pathlib import Path
 from statistics import fmean
 
 import pandas as pd
 from sklearn.metrics import precision_recall_fscore_support
 
 from pipelines.evaluation.metrics import score_tests
-from pipelines.io.errors import DatasetError, MachineError, UnreadableVideoError, listed
+from pipelines.io.errors import DatasetError, MachineError, listed
 from pipelines.io.progress import Progress
 from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.datasets.clip_labels import LabelledClip
-from pipelines.labs.inference.model import DIGEST_LENGTH, Model, Prediction, Unusable
+from pipelines.labs.inference.model import Model, Prediction, Unusable
 from pipelines.labs.inference.predict_videos import class_table
-from pipelines.video.container import VideoContainer
+from pipelines.labs.inference.training_clips import clip_digests, has_training_motion
 
 REJECTED = "(rejected)"  # the last column of the confusion matrix
 
@@ -60,10 +58,12 @@ class Evaluation:
 def score_clips(model: Model, clips: Sequence[LabelledClip]) -> Evaluation:
     """Score the clips that the model was not trained on."""
     clips, training_digests = _match_classes(clips, model.classes), {*model.config.training_digests}
-    digests = {clip: _digest(clip.path) for clip in clips}
-    trained_on = {clip for clip in clips if digests[clip] in training_digests}
+    digests = dict(zip(clips, clip_digests([clip.path for clip in clips]), strict=True))
+    trained_on = {clip for clip in clips if training_digests.intersection(digests[clip])}
     _check_new_clips([clip for clip in clips if digests[clip]], trained_on)
     by_clip, skipped = _predict(model, clips)
+    if training_digests:
+        trained_on |= {c for c, row in by_clip.items() if has_training_motion(model, row.embedding)}
     _check_new_clips([*by_clip], trained_on)
     columns: dict[str, Sequence[object]] = {
         "label": [clip.label for clip in by_clip],
@@ -75,7 +75,7 @@ def score_clips(model: Model, clips: Sequence[LabelledClip]) -> Evaluation:
     scored = {clip: row for clip, row in by_clip.items() if clip not in trained_on}
     table = predictions[[clip in scored for clip in by_clip]]
     is_correct = table["predicted"] == table["label"]
-    score = score_tests(is_correct.tolist(), [clip.group or digests[clip] for clip in scored])
+    score = score_tests(is_correct.tolist(), [clip.group or digests[clip][-1] for clip in scored])
     by_class, confusion = _class_scores(table)
     return Evaluation(
         accuracy=float(is_correct.mean()),
@@ -140,13 +140,6 @@ def _predict(
     if not by_clip:
         raise DatasetError(f"expected readable clips, found none among {len(clips)}")
     return by_clip, skipped
-
-
-def _digest(path: Path) -> str:
-    """Return "" for an unreadable clip, which the prediction reports."""
-    with suppress(UnreadableVideoError), closing(VideoContainer(path)) as video:
-        return video.checksum()[:DIGEST_LENGTH]
-    return ""
 
 
 def _class_scores(table: pd.DataFrame) -> tuple[pd.DataFrame, pd.DataFrame]:

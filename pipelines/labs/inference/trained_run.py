@@ -10,6 +10,7 @@ import shlex
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
@@ -26,7 +27,7 @@ from pipelines.data.splits import videos_in_role
 from pipelines.evaluation.metrics import TestScore, score_tests
 from pipelines.evaluation.prediction_store import read_class_names, read_predictions
 from pipelines.io.arrays import Arrays, below
-from pipelines.io.errors import ConfigError
+from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.file_identity import file_digest
 from pipelines.io.parquet import read_stamp
 from pipelines.io.scores import score_text
@@ -87,6 +88,7 @@ class TrainedRun:
     starting_weights: tuple[StartingWeights, ...]
     train: list[ProbedVideo]  # labelled training videos of the split
     fitted_on: list[ProbedVideo]  # the labelled videos that the weights were trained on
+    root: Path | None  # the folder of the videos, if the results name it
     test: list[ProbedVideo]
     withheld: list[ProbedVideo]  # labelled videos that would have leaked a test video
     predictions: pd.DataFrame  # for the test videos, see `read_predictions`
@@ -152,6 +154,7 @@ def read_run(path: Path, retrained: Path | None = None) -> TrainedRun:
         starting_weights=fit.starting_weights,
         train=videos_in_role(videos, split, ["train"]),
         fitted_on=fitted_on,
+        root=_dataset_root(project, manifest),
         test=videos_in_role(videos, split, ["test"]),
         withheld=videos_in_role(videos, split, [WITHHELD]),
         predictions=read_predictions(tested),
@@ -177,6 +180,14 @@ class _Fit(NamedTuple):
 
 def _inputs(project: Path, stamp: Mapping[str, str]) -> list[Path]:
     return [project / name for name in json.loads(stamp["inputs"])]
+
+
+def _dataset_root(project: Path, manifest: Path) -> Path | None:
+    folder = manifest.parents[1 if manifest.parent.name == "splits" else 0]
+    with suppress(FileNotFoundError, ContractError, KeyError):
+        entry = json.loads(read_stamp(folder / "manifest.parquet")["config"])["entry"]
+        return project / Path(entry["root"]).expanduser()
+    return None
 
 
 def _read_network(path: Path, project: Path, tested: Path, retrained: Path | None) -> _Fit:

@@ -29,6 +29,7 @@ from pipelines.labs.inference import student_member, trained_run
 from pipelines.labs.inference.export_onnx import clip_signature
 from pipelines.labs.inference.model import Model, ModelConfig
 from pipelines.labs.inference.model_folder import ONNX, joined, packed, write_model
+from pipelines.labs.inference.training_clips import with_frame_digests
 from pipelines.labs.student.comparison import Measurement, StudentComparison
 from pipelines.labs.student.network import Branches, Student
 from pipelines.models.image_network import ImageNetwork
@@ -118,7 +119,7 @@ def main(args: ExportStudent) -> None:
     )
     score = score_tests(right.tolist(), recordings)
     card = trained_run.model_card(args.model.name, [student], score, args.is_refitted, notes=notes)
-    write_model(args.model, config, arrays, card)
+    write_model(args.model, with_frame_digests(config, [student]), arrays, card)
     write_bytes(args.model / ONNX, graph)
     write_bytes(args.comparison, msgspec.json.format(msgspec.json.encode(comparison)) + b"\n")
 

@@ -86,7 +86,7 @@ def group_by_units(dataset: AnnotatedDataset, independent: str) -> Folds:
     paths, cells = [recording.path for recording in recordings], list_all_cells(dataset)
     has_groups = any(recording.group != recording.path for recording in recordings)
     # By default, a variable called Group is a treatment, so only the subjects count.
-    column = independent or (VIDEO if has_groups else find_units(paths, cells, "", VIDEO).column)
+    column = independent or find_units(paths, cells, "", VIDEO).column
     cells += dataset.answer_cells
     folds = Folds(recordings, "", [])
     for name in (column, BORIS_OBSERVATION):

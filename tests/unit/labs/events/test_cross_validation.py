@@ -111,7 +111,7 @@ def test_the_independent_units_are_the_default_folds(mice, independent, column, 
         ("subject", ["a1,left", "a1,right", "a2,left", "a2,right", "b1,left"]),
         ("subject", ["a1,m1", "a1,stimulus", "a2,m2", "a2,stimulus"]),
         ("subject", ["a1,m1", "a2,m2"]),
-        ("subject,group", ["a1,m1,x", "a2,m1,y", "b1,m2,y", "b2,m3,z"]),
+        ("subject,group", ["a1,m1,x", "a2,m1,y", "b1,m2,y", "b2,m2,z"]),
     ],
 )
 def test_folds_that_divide_no_unit_stay_as_they_are(mice, header, rows):
@@ -121,6 +121,16 @@ def test_folds_that_divide_no_unit_stay_as_they_are(mice, header, rows):
     study = annotated(mice)
 
     assert group_by_units(study, "") == ([one for one in study.recordings if one.events], "", [])
+
+
+def test_groups_that_share_a_subject_are_in_one_fold(mice):
+    Path("mice.boris").unlink()
+    lines = [f"{name}.mp4,{name[0]},day {name},0,2,groom" for name in ("a1", "a2", "b1", "b2")]
+    Path("annotations.csv").write_text("\n".join(["video,subject,group,start,end,label", *lines]))
+
+    groups = [one.group for one in group_by_units(annotated(mice), "").recordings]
+
+    assert groups == ["a1.mp4", "a1.mp4", "b1.mp4", "b1.mp4"]
 
 
 def test_the_videos_of_one_boris_observation_are_in_one_fold(mice):

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from pipelines.data.manifest import ProbedVideo
+from pipelines.data.manifest import EXCLUDED, WITHHELD, ProbedVideo
 from pipelines.video.probed_files import ProbedFile
 from pipelines.video.segments import frames_of, recording_id
 
@@ -31,9 +31,10 @@ class TestClips(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def held_out_clips(clips: Sequence[ProbedVideo], split: str) -> list[ProbedVideo]:
-    """Return a split's test clips, and the other clips of their groups."""
+    """Return a split's test clips, the other clips of their groups, and all that it withholds."""
     groups = {clip.group for clip in clips if clip.roles.get(split) == "test"} - {None, ""}
-    return [clip for clip in clips if clip.roles.get(split) == "test" or clip.group in groups]
+    roles = "test", WITHHELD, EXCLUDED
+    return [clip for clip in clips if clip.roles.get(split) in roles or clip.group in groups]
 
 
 def leaking_videos(

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
-from pipelines.data.held_out_videos import shown_clips
+from pipelines.data.held_out_videos import held_out_clips, shown_clips
 from pipelines.data.manifest import ProbedVideo, read_manifest
 from pipelines.data.splits import videos_in_role
 from pipelines.io.csv_rows import composed
@@ -74,6 +74,8 @@ def screen(
     """Find the unlabelled clips that share a recording or footage with a `held_out` video."""
     excluded, unverified = _of_recordings(clip_ids, videos, split, held_out, folders)
     labelled = {video.video_id for video in videos_in_role(videos, split, ["train", "test"])}
+    if any(video.video_id in held_out for video in videos_in_role(videos, split, ["test"])):
+        held_out = {*held_out, *(clip.video_id for clip in held_out_clips(videos, split))}
     copies = _with_footage_of(held_out, {*clip_ids} - labelled - excluded, folders)
     return Screening(excluded | copies, unverified - copies)
 
@@ -128,7 +130,9 @@ def _with_footage_of(
     videos, clips = (
         [files[key] for key in sorted(files.keys() & ids)] for ids in (candidates, held_out)
     )
-    return {*shown_clips(videos, _thumbnails, clips, partial(_thumbnails, is_clip=True))}
+    checksums = {clip.checksum for clip in clips}  # A clip without motion has no other trace.
+    copies = {video.video_id for video in videos if video.checksum in checksums}
+    return {*copies, *shown_clips(videos, _thumbnails, clips, partial(_thumbnails, is_clip=True))}
 
 
 def used_test_footage(settings: Mapping[str, Any], stamp: Mapping[str, str]) -> bool:
@@ -153,7 +157,9 @@ def _has_test_footage(
         {video.video_id for video in videos_in_role(videos, split, [role])}
         for role in ("test", "train")
     )
-    copies = _with_footage_of(tests, FeatureStore(features).video_ids - tests - trained, folders)
+    held_out = {clip.video_id for clip in held_out_clips(videos, split)}
+    candidates = FeatureStore(features).video_ids - held_out - trained
+    copies = _with_footage_of(held_out, candidates, folders)
     return bool(copies - _of_recordings(copies, videos, split, tests, folders).excluded)
 
 

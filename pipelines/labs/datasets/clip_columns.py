@@ -4,7 +4,7 @@ If such a column could affect the evaluation but is ambiguous, the user is asked
 """
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
@@ -17,6 +17,8 @@ from pipelines.labs.annotations.timed_events import parse_seconds
 from pipelines.labs.datasets.class_folders import INDEPENDENT
 from pipelines.labs.datasets.scene_groups import scene_of
 from pipelines.settings.datasets import CsvOptions
+
+Columns = Mapping[str, Mapping[str, str]]  # values by heading and clip
 
 MAX_FOLDS = 20
 # Matches a cross-validation fold such as "3" or "fold_3". Fold -1 means training only.
@@ -100,32 +102,72 @@ def columns_in_use(table: AnnotationTable) -> list[str]:
 
 
 def animals(table: AnnotationTable) -> tuple[str, Mapping[str, str]]:
-    """Return the heading and values by clip of the subject or recording column, if any.
-
-    Subjects take precedence, because recordings may be numbered separately for each subject.
-    """
-    columns: dict[str, dict[str, dict[str, str]]] = defaultdict(dict)
-    for heading, column, texts in _extra_columns(table):
-        names = {*texts.values()}
-        if 1 < len(names) < len(texts) and not {name.casefold() for name in names} <= _YES_AND_NO:
-            columns[_animal_kind(column)][heading] = texts
-    for kind in ("subject", "recording"):
-        if of_kind := columns[kind]:
-            # Use the coarsest grouping, such as cage rather than mouse.
-            coarsest = [
-                candidate
-                for candidate in of_kind
-                if all(_determines(of_kind[o], of_kind[candidate]) for o in of_kind)
-            ]
-            if not coarsest:
-                raise _which_animal(table, [*of_kind])
-            return coarsest[0], of_kind[coarsest[0]]
+    """Return the heading and values by clip of the column that replaces a missing `group`."""
+    columns = _grouping_columns(table)
+    heading, subjects = _coarsest(table, columns["subject"])
+    recordings = {
+        name: texts
+        for name, texts in columns["recording"].items()
+        if not subjects or not _is_within_subjects(title(name), texts, subjects)
+    }
+    if recordings or subjects:
+        return _coarsest(table, recordings) if recordings else (heading, subjects)
     if columns["unclear"]:
         raise _which_animal(table, [*columns["unclear"]])
     labels = {row.clip: row.values["label"] for row in table.rows}
     # Ignore id columns whose value determines the label: they identify classes, not animals.
     ids = {name: texts for name, texts in columns["id"].items() if not _determines(texts, labels)}
     return next(iter(ids.items()), ("", {}))
+
+
+def _grouping_columns(table: AnnotationTable) -> Mapping[str, Columns]:
+    """Return the columns whose values group the clips, by `_animal_kind`."""
+    columns: dict[str, dict[str, dict[str, str]]] = defaultdict(dict)
+    for heading, column, texts in _extra_columns(table):
+        names = {*texts.values()}
+        if 1 < len(names) < len(texts) and not {name.casefold() for name in names} <= _YES_AND_NO:
+            columns[_animal_kind(column)][heading] = texts
+    return columns
+
+
+def _coarsest(table: AnnotationTable, columns: Columns) -> tuple[str, Mapping[str, str]]:
+    """Return the column that all others determine, such as cage rather than mouse."""
+    for heading, texts in columns.items():
+        if all(_determines(other, texts) for other in columns.values()):
+            return heading, texts
+    if columns:
+        raise _which_animal(table, [*columns])
+    return "", {}
+
+
+def _is_within_subjects(
+    column: Title, recordings: Mapping[str, str], subjects: Mapping[str, str]
+) -> bool:
+    """Return whether each recording has one subject, or each subject may have its own session 1."""
+    names_files = bool(column.kinds & {"source", "video", "file"})
+    is_renumbered = not names_files and bool(_recurring_names(recordings, subjects))
+    return is_renumbered or _determines(recordings, subjects)
+
+
+def _recurring_names(names: Mapping[str, str], groups: Mapping[str, str]) -> set[str]:
+    """Return the names that identify nothing, given each clip's name and group.
+
+    One kind is in every group, as `stimulus` is. The other is in most groups, while the names link
+    all groups, as those of cages called left and right do.
+    """
+    by_group = defaultdict(set)
+    for clip, name in names.items():
+        by_group[groups.get(clip) or clip].add(name)
+    counts = Counter(name for together in by_group.values() for name in together)
+    everywhere = {name for name, count in counts.items() if 1 < count == len(by_group)}
+    linked = {name: {name} for name in counts.keys() - everywhere}
+    for together in (in_group - everywhere for in_group in by_group.values()):
+        if together and not together <= linked[min(together)]:
+            joint = set[str]().union(*(linked[name] for name in together))
+            linked |= dict.fromkeys(joint, joint)
+    if any(len(unit) < len(linked) for unit in linked.values()):
+        return everywhere
+    return {name for name, count in counts.items() if 2 * count > len(by_group)}
 
 
 def _animal_kind(column: Title) -> str:
@@ -151,30 +193,31 @@ def _which_animal(table: AnnotationTable, headings: Sequence[str]) -> DatasetErr
     )
 
 
-def find_subjects(
-    table: AnnotationTable, groups: Mapping[str, str], options: CsvOptions
-) -> tuple[str, Mapping[str, str]]:
-    """Return the `animals` that splits must keep together, given each clip's group or "".
+def find_units(table: AnnotationTable, groups: Mapping[str, str], options: CsvOptions) -> Columns:
+    """Return the columns whose values splits must keep together, given each clip's group or "".
 
-    A name in every group, such as `stimulus`, is no individual. Neither are names that link all
-    groups, as those of cages called left and right do.
+    Beside named groups, that is only the subject, unless it restates the class. Its
+    `_recurring_names` are omitted, which may leave the column empty.
     """
     if options.recording == INDEPENDENT:
-        return "", {}
-    heading, subjects = animals(table)
-    by_group = defaultdict(set)
-    for clip, subject in subjects.items():
-        group = groups.get(clip)
-        by_group[group if group and not scene_of(group) else clip].add(subject)
-    everywhere = set.intersection(*by_group.values()) if len(by_group) > 1 else set()
-    subjects = {clip: name for clip, name in subjects.items() if name not in everywhere}
-    linked = {subject: {subject} for subject in subjects.values()}
-    for together in (names - everywhere for names in by_group.values()):
-        if together and not together <= linked[min(together)]:
-            joint = set[str]().union(*(linked[subject] for subject in together))
-            linked |= dict.fromkeys(joint, joint)
-    are_separable = any(len(unit) < len(linked) for unit in linked.values())
-    return heading, subjects if are_separable else {}
+        return {}
+    # A group that is a clip's path only joins identical files.
+    named = {c: g for c, g in groups.items() if g and not scene_of(g) and g not in groups}
+    units = {}
+    if not named:
+        heading, names = animals(table)
+        units[heading] = named = {clip: name.casefold() for clip, name in names.items()}
+    labels = {row.clip: label.casefold() for row in table.rows if (label := row.values["label"])}
+    candidates = {}
+    for heading, texts in _grouping_columns(table)["subject"].items():
+        names = {clip: text.casefold() for clip, text in texts.items()}
+        labelled = {clip: names[clip] for clip in names.keys() & labels.keys()}
+        if not (_determines(labelled, labels) and _determines(labels, labelled)):
+            candidates[heading] = names
+    heading, subjects = _coarsest(table, candidates)
+    recurring = _recurring_names(subjects, named)
+    units.setdefault(heading, {c: name for c, name in subjects.items() if name not in recurring})
+    return {heading: names for heading, names in units.items() if heading}
 
 
 def folds_of(table: AnnotationTable) -> Mapping[str, int]:

@@ -8,7 +8,8 @@ from pathlib import Path
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import listed
 from pipelines.labs.annotations.annotation_table import ROLE, Rows
-from pipelines.labs.datasets.split_record import draw_roles
+from pipelines.labs.datasets.clip_columns import Columns
+from pipelines.labs.datasets.split_record import draw_roles, num_folds_of
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.identical_clips import identical_clips
 
@@ -31,21 +32,24 @@ def draw_with_copies(
     splits: Sequence[str],
     options: CsvOptions,
     copies: Copies,
-    subjects: Mapping[str, str],
+    units: Columns,
 ) -> list[str]:
-    """Call `draw_roles`, with groups that share a clip or a subject as one. No name changes."""
+    """Call `draw_roles`, with groups that share a clip or a unit as one. No name changes.
+
+    A column of `units` that would leave nothing to test is left to `withhold_leaks`.
+    """
     _warn_of_differences(rows, copies)
     old = rows.keys() - {*new}
-    groups = _linked_groups(rows, old, [*copies, *_by_subject(rows, old, subjects)])
-    merged = {clip: row | {"group": groups[clip]} for clip, row in rows.items()}
+    merged = _merge_groups(rows, old, copies)
+    for heading, names in units.items():
+        coarser = _merge_groups(merged, old, _by_subject(rows, old, names))
+        if num_folds_of(coarser) > 1:
+            grouped = [clip for clip in rows if rows[clip].get("group")]
+            before, after = ({one[c]["group"] for c in grouped} for one in (merged, coarser))
+            if len(after) < len(before):
+                log.warning(f"Groups that share a value of column {heading} are in one fold")
+            merged = coarser
     splits = draw_roles(merged, new, splits, options)
-    labelled = (row for row in merged.values() if row["label"])
-    if copies and not old and all(row[s] == "train" for row in labelled for s in splits):
-        log.warning(
-            "No clip can be tested: expected a class with clips from two recordings, found "
-            f"identical clips: {listed([' = '.join(same) for same in copies], 3)}. Keep one of "
-            "each, and add other clips"
-        )
     for clip in new:
         rows[clip] |= {split: merged[clip][split] for split in splits}
     follow_originals(rows, new, splits, copies)
@@ -72,8 +76,8 @@ def _by_subject(rows: Rows, old: Collection[str], subjects: Mapping[str, str]) -
     return [same for same in clips.values() if len(same) > 1]
 
 
-def _linked_groups(rows: Rows, old: Collection[str], copies: Copies) -> dict[str, str]:
-    """Return each clip's group, with one name for groups that share a clip."""
+def _merge_groups(rows: Rows, old: Collection[str], copies: Copies) -> Rows:
+    """Return a copy of the rows, with one name for groups that share a clip."""
     groups = {clip: row.get("group", "") for clip, row in rows.items()}
     for same in copies:
         groups |= {clip: groups[clip] or clip for clip in same}
@@ -81,7 +85,7 @@ def _linked_groups(rows: Rows, old: Collection[str], copies: Copies) -> dict[str
         # Two groups that already have their folds keep them.
         if len(linked) > 1 and len(linked & {groups[clip] for clip in old}) < 2:
             groups |= {clip: min(linked) for clip, group in groups.items() if group in linked}
-    return groups
+    return {clip: row | {"group": groups[clip]} for clip, row in rows.items()}
 
 
 def follow_originals(

@@ -49,7 +49,7 @@ from pipelines.labs.datasets.table_draft import (
     describe_splits,
     describe_ungrouped,
     extend_scenes,
-    subjects_of,
+    units_of,
 )
 from pipelines.labs.datasets.table_sync import TableSync
 from pipelines.labs.datasets.user_table import check_user_table
@@ -207,8 +207,8 @@ def _extend_splits(
         return Draft(messages)
     assign_groups(present, present, options)
     copies = extend_scenes(present, added, options)
-    subjects = subjects_of(table, present, options)
-    draw_with_copies(present, added, table.splits, options, copies, subjects)
+    units = units_of(table, present, options)
+    draw_with_copies(present, added, table.splits, options, copies, units)
     summary = f"{table.path}: assigned splits to {len(added)} clips that had none"
     return Draft([summary, *messages], [*dict.fromkeys([*table.columns, "group"])], rows)
 

@@ -1,7 +1,7 @@
 """A pending update of a table of clips: its groups and roles, and the messages about them."""
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -16,7 +16,7 @@ from pipelines.labs.datasets.class_folders import (
     DECLARATION,
     recordings_of,
 )
-from pipelines.labs.datasets.clip_columns import find_subjects
+from pipelines.labs.datasets.clip_columns import Columns, find_units
 from pipelines.labs.datasets.copied_clips import (
     Copies,
     draw_with_copies,
@@ -60,11 +60,9 @@ def extend_scenes(rows: Rows, clips: Collection[str], options: CsvOptions) -> Co
     return copies
 
 
-def subjects_of(
-    table: AnnotationTable | None, rows: Rows, options: CsvOptions
-) -> Mapping[str, str]:
+def units_of(table: AnnotationTable | None, rows: Rows, options: CsvOptions) -> Columns:
     groups = {clip: row.get("group", "") for clip, row in rows.items()}
-    return find_subjects(table, groups, options)[1] if table else {}
+    return find_units(table, groups, options) if table else {}
 
 
 def assign_all_roles(
@@ -96,10 +94,18 @@ def assign_all_roles(
             f"from different recordings, found none. Add clips{hint}"
         )
     copies = labelled_copies(Path(options.root), rows, rows)
-    subjects = subjects_of(table, rows, options)
+    units = units_of(table, rows, options)
     if not options.recording:
-        infer_groups(Path(options.root), rows, rows.keys() - subjects.keys(), copies)
-    return draw_with_copies(rows, rows, [], options, copies, subjects)
+        infer_groups(Path(options.root), rows, {*rows}.difference(*units.values()), copies)
+    splits = draw_with_copies(rows, rows, [], options, copies, units)
+    if not any(row.get(ROLE) or row[name] == "test" for row in rows.values() for name in splits):
+        pairs = listed([" = ".join(same) for same in copies], 3)
+        reason = f"identical clips: {pairs}" if copies else "none"
+        raise DatasetError(
+            f"cannot create a test set: expected a class in {location} with clips from two "
+            f"recordings, found {reason}. Add other clips"
+        )
+    return splits
 
 
 def describe_missing(table: AnnotationTable, excused: Collection[str] = ()) -> str:

@@ -58,7 +58,7 @@ from pipelines.labs.datasets.table_draft import (
     describe_splits,
     describe_untested,
     extend_scenes,
-    subjects_of,
+    units_of,
 )
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.settings.datasets import CsvOptions
@@ -355,8 +355,8 @@ class TableSync:
         assign_groups(rows, unassigned, self.options)
         copies = extend_scenes(rows, unassigned, self.options)
         if self.splits != user_splits:
-            subjects = subjects_of(self._parsed, rows, self.options)
-            draw_with_copies(rows, unassigned, self.splits, self.options, copies, subjects)
+            units = units_of(self._parsed, rows, self.options)
+            draw_with_copies(rows, unassigned, self.splits, self.options, copies, units)
         follow_originals(rows, unassigned, user_splits, copies)
         joined = False
         for name in user_splits:

@@ -14,19 +14,22 @@ from typing import NamedTuple
 
 from pipelines.data.listing import Listing
 from pipelines.data.listing_cache import Digests, read_cache, write_cache
-from pipelines.data.manifest import LABELLED_ROLES, WITHHELD, Video
+from pipelines.data.manifest import EXCLUDED, LABELLED_ROLES, WITHHELD, Video
 from pipelines.data.splits import split_names_of, videos_in_role
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.file_identity import file_state
 from pipelines.labs.annotations.annotation_table import AnnotationTable, Rows
 from pipelines.labs.datasets.class_folders import DECLARATION, INDEPENDENT, recordings_of
-from pipelines.labs.datasets.clip_columns import find_subjects
+from pipelines.labs.datasets.clip_columns import find_units
 from pipelines.labs.datasets.scene_groups import CACHE_VERSION, infer_groups, is_divided, scene_of
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.frame_folders import fingerprint
 from pipelines.video.identical_clips import frames_digest, with_equal_frames
 
 CONTENT, GROUP, SCENE = "content", "group", "scene"
+# A scene of several classes with at least this share of the clips is taken for a fixed camera.
+# The second largest scene of UT-Interaction has three recordings, and 15 % of the clips.
+MIN_CAMERA_SHARE = 1 / 7
 
 SCENE_REMEDY = "If a scene has several recordings or subjects, name them in column group"
 
@@ -34,7 +37,7 @@ SCENE_REMEDY = "If a scene has several recordings or subjects, name them in colu
 class Origin(NamedTuple):
     """Something that clips can share."""
 
-    kind: str  # CONTENT, GROUP, SCENE, or the heading of the subjects' column
+    kind: str  # CONTENT, GROUP, SCENE, or the heading of a column of `find_units`
     name: str
 
 
@@ -43,17 +46,21 @@ def withhold_leaks(
 ) -> Listing:
     """Take the clips that share an origin with a test clip out of that split's training."""
     videos = listing.videos
-    origins, messages = _find_origins(dataset, videos, table, options)
+    origins, scenes, messages = _find_origins(dataset, videos, table, options)
     roles = {video.path: {**video.roles} for video in videos}
     remarks, refusals, final_only = [], {}, defaultdict(list)
     has_guessed = False
     for split in split_names_of(videos):
         tests = videos_in_role(videos, split, ["test"])
         tested = {origin for video in tests for origin in origins[video.path]}
+        test_scenes = {scenes.get(video.path) for video in tests}
         test_groups = {video.group for video in tests} - {None}
         kinds = Counter[str]()
         for video in videos_in_role(videos, split, ["train", "unlabelled"]):
-            if not (shared := [origin for origin in origins[video.path] if origin in tested]):
+            shared = [one for one in origins[video.path] if one in tested or one in test_scenes]
+            if (scene := scenes.get(video.path)) and scene in tested:
+                shared.append(scene)
+            if not shared:
                 continue
             kinds[shared[0].kind] += 1
             if video.roles[split] == "train":
@@ -61,7 +68,7 @@ def withhold_leaks(
             elif video.group in test_groups:
                 final_only[split].append(video.video_id)
             else:
-                del roles[video.path][split]
+                roles[video.path][split] = EXCLUDED
         if not kinds:
             continue
         counts = ", ".join(f"{kind}: {count}" for kind, count in kinds.most_common())
@@ -91,7 +98,8 @@ def withhold_leaks(
 def _list_choices(table: AnnotationTable, kinds: Sequence[str]) -> Iterator[str]:
     yield (
         f"To get splits that keep such clips together, delete the split columns of {table.path}; "
-        "if the clips are in train/ and test/, move them into one folder per class first."
+        "if the clips are in train/ and test/, first rename those with equal names, and then move "
+        "all into one folder per class."
     )
     for kind in kinds:
         if kind == CONTENT:
@@ -109,41 +117,68 @@ def _list_choices(table: AnnotationTable, kinds: Sequence[str]) -> Iterator[str]
 
 def _find_origins(
     dataset: str, videos: Sequence[Video], table: AnnotationTable, options: CsvOptions
-) -> tuple[Mapping[str, list[Origin]], list[str]]:
-    """Return each clip's origins by path, and messages. A copy also has those of its original."""
+) -> tuple[Mapping[str, list[Origin]], Mapping[str, Origin], list[str]]:
+    """Return each clip's origins and its scene by path, and messages.
+
+    A scene is an origin only of clips without a name. A copy also has the origins of its original.
+    """
     recordings: dict[str, str] = {}
     with suppress(ConfigError):  # The pattern may be meant for a folder of unlabelled clips.
         recordings = recordings_of([video.path for video in videos], options)
     groups = _name_groups(videos, recordings, options)
-    heading, subjects = find_subjects(table, groups, options)
+    units = find_units(table, groups, options)
     labels = {
         video.path: video.label
         for video in videos
         if video.label and not {*LABELLED_ROLES}.isdisjoint(video.roles.values())
     }
     states = _read_states(Path(options.root), [*labels])
-    if not recordings:
-        rows = {clip: {"label": labels[clip], "group": groups[clip]} for clip in states}
-        unnamed = [clip for clip in rows if not groups[clip] and clip not in subjects]
-        groups |= _infer_scenes(dataset, Path(options.root), rows, unnamed, states)
     origins = defaultdict(list)
     for clip, group in groups.items():
-        # A scene that is too large to be held out is a fixed camera, and tells no recording.
-        if scene_of(group) and not is_divided(group) and clip not in subjects:
-            origins[clip].append(Origin(SCENE, group))
-        elif group and not scene_of(group):
+        if group and not scene_of(group):
             origins[clip].append(Origin(GROUP, group))
-        if clip in subjects:
-            origins[clip].append(Origin(heading, subjects[clip]))
+        for heading, names in units.items():
+            if clip in names:
+                origins[clip].append(Origin(heading, names[clip]))
+    inferred = {clip: group for clip, group in groups.items() if scene_of(group)}
+    has_unnamed = any(clip not in origins and clip not in inferred for clip in states)
+    if has_unnamed and options.recording != INDEPENDENT:
+        rows = {clip: {"label": labels[clip], "group": inferred.get(clip, "")} for clip in states}
+        inferred |= _infer_scenes(dataset, Path(options.root), rows, states)
+    cameras = _fixed_cameras(inferred, labels)
+    scenes = {
+        c: Origin(SCENE, name) for c, name in inferred.items() if name and name not in cameras
+    }
+    for clip in scenes.keys() - origins.keys():
+        origins[clip].append(scenes[clip])
     for copies in _find_copies(dataset, options.root, states):
         joint = [Origin(CONTENT, copies[0]), *(one for clip in copies for one in origins[clip])]
         origins.update(dict.fromkeys(copies, joint))
-    limit = (
+    messages = [
         f"no group can be held out with its own values of column {heading}, so the scores apply "
         f"only to these. To test on new ones, copy {heading} into column group and delete the "
         "split columns"
-    )
-    return origins, [limit] if heading and not subjects else []
+        for heading, names in units.items()
+        if not names
+    ]
+    if has_unnamed and any(scene and not is_divided(scene) for scene in cameras):
+        messages.append(
+            "a large scene with several classes is taken for a fixed camera, so its clips may be "
+            f"both trained and tested on. {SCENE_REMEDY}"
+        )
+    return origins, scenes, messages
+
+
+def _fixed_cameras(scenes: Mapping[str, str], labels: Mapping[str, str]) -> set[str]:
+    """Return the inferred groups that are too large to tell a recording."""
+    classes = defaultdict[str, list[str]](list)
+    for clip, scene in scenes.items():
+        classes[scene] += [labels[clip]] if clip in labels else []
+    return {
+        scene
+        for scene, names in classes.items()
+        if is_divided(scene) or (len({*names}) > 1 and len(names) / len(labels) >= MIN_CAMERA_SHARE)
+    }
 
 
 def _name_groups(
@@ -170,15 +205,13 @@ def _read_states(root: Path, clips: Sequence[str]) -> dict[str, str]:
 
 
 def _infer_scenes(
-    dataset: str, root: Path, rows: Rows, unnamed: Sequence[str], states: Mapping[str, str]
+    dataset: str, root: Path, rows: Rows, states: Mapping[str, str]
 ) -> dict[str, str]:
-    """Return the groups that generated splits would give to the `unnamed` clips."""
-    if not unnamed:
-        return {}
-    key = ascii([CACHE_VERSION, rows, unnamed, states])
+    """Return the groups that generated splits would infer; "" for unreadable clips."""
+    key = ascii([CACHE_VERSION, rows, states])
     if (groups := read_cache(dataset, "scenes", key, dict[str, str])) is None:
-        infer_groups(root, rows, unnamed)
-        groups = {clip: rows[clip]["group"] for clip in unnamed}
+        infer_groups(root, rows, rows)
+        groups = {clip: row["group"] for clip, row in rows.items()}
         write_cache(dataset, "scenes", key, groups)
     return groups
 

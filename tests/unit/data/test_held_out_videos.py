@@ -9,7 +9,7 @@ import pytest
 
 from pipelines.data import extract_test_thumbnails, extract_thumbnails, select_source
 from pipelines.data.held_out_videos import TestClips, held_out_clips, leaking_videos
-from pipelines.data.manifest import ProbedVideo, write_manifest
+from pipelines.data.manifest import EXCLUDED, WITHHELD, ProbedVideo, write_manifest
 from pipelines.io.errors import DatasetError
 from pipelines.settings.clips import FramesConfig
 from pipelines.video import decode_frames
@@ -172,6 +172,22 @@ def test_still_footage_stays_in_beside_a_still_clip(has_clock):
     clip = filmed("clip", converted(frames[:80], FPS), role="test")
 
     assert all(is_kept(segments(filmed("uncut", frames[10 * FPS :]), 5), [clip]))
+
+
+@pytest.mark.parametrize("role", [WITHHELD, EXCLUDED])
+def test_footage_of_a_withheld_clip_stays_out(role):
+    frames = footage(1, 1)
+    clips = [filmed("test", footage(2, 1), role="test"), filmed("same_mouse", frames, role=role)]
+    videos = [filmed("copy", converted(frames, FPS)), filmed("other", footage(3, 1))]
+
+    assert is_kept(videos, clips) == [False, True]
+
+
+def test_an_unlabelled_copy_in_the_tested_dataset_stays_out():
+    roles = {"test": 1, "unlabelled": 1, "train": 2}
+    clips = [filmed(role, footage(seed, 1), role=role) for role, seed in roles.items()]
+
+    assert is_kept(clips, clips) == [False, False, True]
 
 
 def test_a_source_of_only_test_footage_is_refused():

@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 
 from pipelines.data.catalog import list_videos
+from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.datasets.scene_groups import scene_of
 from pipelines.labs.web_pages.findings import scope
@@ -189,11 +190,11 @@ def test_bars_do_not_make_scenes_alike(bars, grey):
     assert find_scenes(descriptors)[0] == [[0, 1], [2, 3], [4, 5], [6, 7]]
 
 
-def test_copies_alone_make_no_test_set(caplog):
+def test_copies_alone_make_no_test_set():
     for scene, label in enumerate("ab"):
         remux(film(label, scene, 0), f"{label}/copy.avi")
 
-    update_annotations("mine", STANZA)
+    with pytest.raises(DatasetError, match=r"a/copy\.avi"):
+        update_annotations("mine", STANZA)
 
-    assert "test" not in TABLE.read_text()
-    assert "a/copy.avi" in caplog.text
+    assert not TABLE.exists()

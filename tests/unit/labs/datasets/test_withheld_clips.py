@@ -8,7 +8,7 @@ import pandas as pd
 import pytest
 
 from pipelines.data.catalog import list_videos
-from pipelines.data.manifest import WITHHELD
+from pipelines.data.manifest import EXCLUDED, WITHHELD
 from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets import converted_clips, withheld_clips
 from pipelines.labs.datasets.class_folders import INDEPENDENT
@@ -59,7 +59,7 @@ def test_only_the_split_that_tests_an_animal_loses_its_clips(column):
     roles = [video.roles for video in listed.videos]
     assert roles[1] == {"split1": WITHHELD, "split2": "train"}
     assert sum(WITHHELD in by_split.values() for by_split in roles) == 1
-    assert "split1" not in roles[5] or listed.final_only == {"split1": ["mine/6"]}
+    assert roles[5]["split1"] == EXCLUDED or listed.final_only == {"split1": ["mine/6"]}
     assert (roles[5]["split2"], listed.refusals) == ("unlabelled", {})
 
 
@@ -178,6 +178,80 @@ def test_a_name_in_every_recording_is_no_subject(names, expected):
     write_table("video,label,group,subject,split1", *lines)
 
     assert withheld() == expected
+
+
+def write_columns(**columns):
+    """Write a table of 24 clips of alternating classes. Each column is a function of the number."""
+    cells = [[f"{n}.avi", "ab"[n % 2], *(f(n) for f in columns.values())] for n in range(24)]
+    write_table(",".join(["video", "label", *columns]), *map(",".join, cells))
+
+
+def named(prefix, size, offset=0, period=24):
+    return lambda number: f"{prefix}{(number + offset) // size % period}"
+
+
+@pytest.mark.parametrize(
+    ("columns", "expected"),
+    [
+        ({"group": named("m", 2), "session": named("", 2, period=3)}, []),
+        ({"group": named("m", 2), "id": named("", 2, period=3)}, []),
+        ({"group": named("day", 1), "animal": named("species", 1, period=2)}, []),
+        ({"group": named("day", 1), "mouse": lambda n: f"m{n % 2}_{n // 6}"}, [12, 13, 14, 15]),
+        ({"source_video": named("day", 4), "subject": named("cage", 2, period=2)}, []),
+        ({"source_video": named("day", 6), "mouse": named("m", 2)}, [12, 13, 14, 15]),
+        ({"session": named("day", 2, period=4), "mouse": named("m", 8)}, []),
+        ({"group": named("day", 4), "mouse": named("m", 4, offset=2)}, [14, 15]),
+        ({"mouse": lambda n: f"{'m' if n < 16 else 'M'}{n // 3}"}, [15]),
+    ],
+)
+def test_the_columns_that_count_in_a_given_split(columns, expected):
+    write_columns(**columns, split1=lambda number: "train" if number < 16 else "test")
+
+    assert withheld() == {f"{number}.avi" for number in expected}
+
+
+@pytest.mark.parametrize(
+    ("columns", "group_size", "is_merged"),
+    [
+        ({"group": named("day", 1), "animal": named("species", 1, period=2)}, 1, False),
+        ({"group": named("day", 4), "mouse": named("m", 4, offset=2)}, 4, False),
+        ({"group": named("day", 2), "mouse": named("m", 6)}, 6, True),
+        ({"source_video": named("day", 4), "subject": named("cage", 2, period=2)}, 4, False),
+        ({"source_video": named("day", 6), "mouse": named("m", 2)}, 6, False),
+    ],
+)
+def test_generated_splits_test_every_clip_with_its_group(columns, group_size, is_merged, caplog):
+    write_columns(**columns)
+
+    roles = {int(Path(video.path).stem): video.roles for video in listing().videos}
+
+    folds = [[s for s, role in roles[n].items() if role == "test"] for n in range(24)]
+    assert all(fold and fold == folds[n - n % group_size] for n, fold in enumerate(folds))
+    assert ("column mouse" in caplog.text) == is_merged
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("unnamed", "expected"), [(0, [1, 2]), (1, [1])])
+def test_a_clip_without_a_group_is_compared_with_named_ones(unnamed, expected):
+    clips = [*recordings()]
+    lines = in_roles(clips, lambda number: number == 0)
+    groups = ["" if number == unnamed else f"g{number}" for number in range(len(lines))]
+    write_table("video,label,split1,group", *map(",".join, zip(lines, groups, strict=True)))
+
+    assert withheld() == {clips[number] for number in expected}
+
+
+@pytest.mark.parametrize(
+    ("scene", "is_camera"),
+    [([0, 1, 2, 16], True), ([0, 1, 16], False), ([0, 2, 4, 6, 16], False)],
+)
+def test_a_large_scene_of_several_classes_is_a_fixed_camera(scene, is_camera):
+    write_columns(
+        group=lambda number: f"inferred_scene_{99 if number in scene else number + 1}",
+        split1=lambda number: "train" if number < 16 else "test",
+    )
+
+    assert withheld() == (set() if is_camera else {f"{number}.avi" for number in scene[:-1]})
 
 
 @pytest.mark.slow

@@ -270,6 +270,7 @@ def test_a_likely_typo_is_asked_about_until_it_is_answered(folder):
 
 
 def test_a_training_does_not_ask_again_about_a_class_that_was_confirmed(folder):
+    write_clip(folder / "2.avi", "right", 2)  # Identical clips would leave none to test.
     labelling = Labelling(ClipFolder(folder))
     for clip, name in enumerate(("wave", "hug", "wave", "hug", "waves", "hugs")):
         labelling.give(clip, name)

@@ -63,7 +63,7 @@ class Listing:
     frame_folders: Sequence[str] = field(default=(), compare=False)
     # Classes that `classes: N` skips: only unofficial lists name them, and they have no file.
     uncounted_classes: Sequence[str] = field(default=(), compare=False)
-    on_leaks: Sequence[str] = ()  # the messages of `withhold_leaks`
+    on_leaks: Sequence[str] = field(default_factory=list)  # the messages of `withhold_leaks`
     refusals: Mapping[str, str] = field(default_factory=dict)  # why a split can't be trained on
     # By split, the ids of unlabelled videos of a test group, which are in no source. They keep
     # their role, since a final feature classifier uses them, and tested ones `screen` them.

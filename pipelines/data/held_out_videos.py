@@ -16,6 +16,8 @@ from pipelines.video.segments import frames_of, recording_id
 if TYPE_CHECKING:
     from pipelines.video.thumbnails import Thumbnails
 
+COUNTER = re.compile(r"0*\d{1,3}")  # Larger numbers may be dates or ids.
+
 # Return a video's thumbnails, or None if it can't be decoded.
 ReadThumbnails = Callable[[ProbedFile], "Thumbnails | None"]
 
@@ -136,7 +138,8 @@ def _consecutive(
 def _possible_groups(path: str, recording: str) -> set[str]:
     """Return the names that a video's recording may have: any consecutive parts of its path.
 
-    The number that FFmpeg's segment muxer appends, as in `day3_0001.mp4`, is optional.
+    The number that FFmpeg's segment muxer appends, as in `day3_0001.mp4`, is optional. A file
+    name that is a bare counter, such as `1.mp4`, identifies no recording.
 
     >>> sorted(_possible_groups("lab/day3_cam1.mp4", "day[0-9]+"))
     ['day3', 'day3_cam1', 'lab', 'lab/day3_cam1']
@@ -145,6 +148,7 @@ def _possible_groups(path: str, recording: str) -> set[str]:
     parts = plain.parts
     names = {"/".join(parts[start:end]) for end in range(len(parts) + 1) for start in range(end)}
     names |= {re.sub(r"_\d{4}$", "", name) for name in names}
+    names -= {*filter(COUNTER.fullmatch, names)} - {*parts[:-1]}
     if recording and (match := re.search(recording, str(plain))):
         names.add((" ".join(filter(None, match.groups())) or match[0]).strip())
     return names

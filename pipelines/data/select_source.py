@@ -27,6 +27,7 @@ from pipelines.io.errors import DatasetError, listed
 from pipelines.io.parquet import read_rows, write_rows
 from pipelines.settings.datasets import SOURCE_ROLES
 from pipelines.video.probed_files import ProbedFile
+from pipelines.video.segments import MARKER
 
 
 class SourceVideo(NamedTuple):
@@ -76,6 +77,11 @@ def main(args: SelectSource) -> None:
         if part.tested:
             videos = _without_tests(videos, part.root, part.tested, args)
         labels |= {video.video_id: video.label for video in videos}
+    if not labels:
+        raise DatasetError(
+            f"{listed([part.root for part in args.parts], 3)}: expected videos to pretrain on, "
+            "found only the test clips and their recordings; add others, or test on fewer splits"
+        )
     for video_id in msgspec.json.decode(args.withheld.read_bytes()) if args.withheld else ():
         labels.pop(video_id, None)
     log.info("source: %d videos", len(labels))
@@ -113,12 +119,7 @@ def _without_tests(
         leaking |= leaking_videos(candidates, root, clips, tested)
         read_clip = _thumbnail_reader([thumbnails])
         leaking |= with_test_footage(candidates, read_video, labelled, read_clip, tested.split)
-    kept = [video for video in videos if video.video_id not in leaking]
-    if not kept:
-        raise DatasetError(
-            f"{root}: expected videos to pretrain on, found only the test clips of "
-            f"{splits[0].root} and their recordings; add others, or test on fewer splits"
-        )
+        _report_short_clips(candidates, clips, tested)
     if leaking:
         log.info("left out: %s", ", ".join(sorted(leaking)))
         files = sorted({video.path for video in videos if video.video_id in leaking})
@@ -128,7 +129,26 @@ def _without_tests(
             "stay out of the pretraining, as they show test footage or are named like a test "
             f"clip's group: {listed(files, 3)}"
         )
-    return kept
+    return [video for video in videos if video.video_id not in leaking]
+
+
+def _report_short_clips(
+    videos: Sequence[ProbedVideo], clips: Sequence[ProbedVideo], tested: TestClips
+) -> None:
+    from pipelines.video.shared_footage import MIN_CLIP_SECONDS  # slow to load
+
+    short = [clip.path for clip in clips if clip.duration_seconds < MIN_CLIP_SECONDS]
+    longest = max((clip.duration_seconds for clip in clips), default=0)
+    has_recordings = any(
+        MARKER in video.video_id or video.duration_seconds > longest + MIN_CLIP_SECONDS
+        for video in videos
+    )
+    if short and has_recordings:
+        log.warning(
+            f"{tested.root}, {tested.split}: {len(short)} of {len(clips)} held-out clips are under "
+            f"{MIN_CLIP_SECONDS} s, too short to be found within longer videos: "
+            f"{listed(short, 3)}. Name their recordings like their group, or remove them."
+        )
 
 
 def _thumbnail_reader(paths: Sequence[Path]) -> ReadThumbnails:

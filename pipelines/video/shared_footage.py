@@ -1,29 +1,33 @@
 """Find clips within other videos, whatever their size, frame rate and compression.
 
 Footage is compared by its changes: its thumbnails minus their temporal mean. A fixed camera's
-background cancels, so other footage of that camera doesn't match, and still footage never does.
+background cancels, so other footage of that camera doesn't match.
 
 1. A matrix product of coarse descriptors gives each window of a video the nearest one of any clip.
 2. That alignment is verified by normalised cross-correlation of the frames around it.
 
 A video is also compared as a whole. That finds the copies that are shorter than a window, play at
-another speed, or are cropped or padded to another aspect ratio.
+another speed, or are cropped or padded to another aspect ratio. A still clip has only its
+background, so it is found only as a whole video of the same duration.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
+from itertools import chain, repeat
 
 import numpy as np
 
 from pipelines.io.arrays import IntArray
 from pipelines.video.thumbnails import SIDE_PX, Floats, Thumbnails, joined
 
-WINDOW_SECONDS, NUM_BINS, COARSE_PX = 1.0, 4, 6
-CLIP_STRIDE_SECONDS, VIDEO_STRIDE_SECONDS = 0.1, 0.5
+MIN_CLIP_SECONDS = 0.7  # A shorter clip has too few frames in a recording to be verified.
+# By a clip's duration: the window and its stride in the video, so that one is within the clip.
+WINDOWS = {(MIN_CLIP_SECONDS, 1.5): (0.5, 0.15), (1.0, np.inf): (1.0, 0.5)}
+CLIP_STRIDES, NUM_BINS, COARSE_PX = 10, 4, 6  # strides and bins per window
 # An orthonormal basis of the bins' changes, which sum to zero.
 _CONTRASTS = np.array([[1, 1, -1, -1], [1, -1, -1, 1], [1, -1, 1, -1]], np.float32) / 2
 BACKGROUND_WEIGHT = 0.3  # in the similarity of descriptors; the changes have the rest
-MIN_SIMILARITY = 0.75
+MIN_SIMILARITY = 0.65
 # Clips of other scenes are skipped, judged by the background of every fifth window.
 SCENE_STEP, MIN_SCENE_CORRELATION = 5, 0.9
 BLOCK_SIZE = 256  # rows of the similarity matrix in memory
@@ -50,6 +54,9 @@ MIN_CHANGING_VALUES = 20  # pixels times frames; fewer correlate by chance
 # A timestamp changes only a few pixels of the first or last rows, and alike in all footage.
 TIMESTAMP_ROWS, TIMESTAMP_PIXELS, TIMESTAMP_SHARE = 3, 6, 0.75
 MIN_OVERLAP_SECONDS = 0.05  # An alignment is no more exact.
+# In grey levels: the root mean square of a still clip's changes, and the most by which a pixel of
+# its copy differs, in the background and in the changes.
+STILL_CHANGE, MAX_BACKGROUND_ERROR, MAX_CHANGE_ERROR = 1.0, 20.0, 4.0
 
 
 class ClipIndex:
@@ -58,13 +65,12 @@ class ClipIndex:
     def __init__(self, clips: Sequence[Thumbnails]) -> None:
         self._clips = clips
         self._durations = np.array([clip.duration for clip in clips])
-        starts = [_window_starts(clip, CLIP_STRIDE_SECONDS) for clip in clips]
-        self._starts = np.concatenate(starts)
-        self._owners = np.repeat(range(len(clips)), [*map(len, starts)])
-        self._windows = np.vstack([*map(_describe_windows, clips, starts)])
-        is_sampled = np.concatenate([np.arange(len(one)) % SCENE_STEP == 0 for one in starts])
-        self._scenes = self._windows[is_sampled, : COARSE_PX**2]
-        self._scene_owners = self._owners[is_sampled]
+        self._windows = [
+            _WindowIndex(members, seconds, stride)
+            for (least, most), (seconds, stride) in WINDOWS.items()
+            if (members := {n: c for n, c in enumerate(clips) if least <= c.duration < most})
+        ]
+        self._stills = [n for n, clip in enumerate(clips) if _is_still(clip)]
         self._wholes = np.stack([_describe_whole(clip, ZOOMS) for clip in clips])
 
     def shown_by(self, segments: Sequence[Thumbnails]) -> list[set[int]]:
@@ -73,13 +79,14 @@ class ClipIndex:
         if (original := self._original_of(video)) is not None:
             return [{original} for _ in segments]
         shown = [set[int]() for _ in segments]
-        for index, start, end in self._intervals(video):
+        for index, start, end in chain(*(one.intervals(video) for one in self._windows)):
             overlaps = np.minimum(end, bounds[1:]) - np.maximum(start, bounds[:-1])
             for segment_index in np.flatnonzero(overlaps > MIN_OVERLAP_SECONDS):
                 shown[segment_index].add(index)
         return shown
 
     def _original_of(self, video: Thumbnails) -> int | None:
+        is_as_long = abs(self._durations - video.duration) < DURATION_TOLERANCE_SECONDS
         speeds = self._durations / video.duration
         is_possible = (speeds < MAX_SPEED) & (speeds > 1 / MAX_SPEED)
         if not is_possible.any():
@@ -91,35 +98,52 @@ class ClipIndex:
                 break
             clip, zoom = self._clips[index], ZOOMS[similarities[index].argmax()]
             clip = clip._replace(pixels=clip.pixels.astype(np.float32) @ _resampling(SIDE_PX, zoom))
-            is_as_long = abs(clip.duration - video.duration) < DURATION_TOLERANCE_SECONDS
-            for speed in (1.0, speeds[index]) if is_as_long else (speeds[index],):
+            for speed in (1.0, speeds[index]) if is_as_long[index] else (speeds[index],):
                 if _verified_shift(video.pixels, speed * video.seconds, clip) is not None:
                     return int(index)
-        return None
+        stills = (n for n in self._stills if is_as_long[n])
+        return next((n for n in stills if _looks_identical(video, self._clips[n])), None)
 
-    def _intervals(self, video: Thumbnails) -> Iterator[tuple[int, float, float]]:
+
+class _WindowIndex:
+    """The windows of some clips, which keep their indices."""
+
+    def __init__(self, clips: Mapping[int, Thumbnails], seconds: float, stride: float) -> None:
+        self._clips, self._seconds, self._stride = clips, seconds, stride
+        starts = [_window_starts(clip, seconds, seconds / CLIP_STRIDES) for clip in clips.values()]
+        self._starts = np.concatenate(starts)
+        self._owners = np.repeat([*clips], [*map(len, starts)])
+        self._windows = np.vstack(
+            [*map(_describe_windows, clips.values(), starts, repeat(seconds))]
+        )
+        is_sampled = np.concatenate([np.arange(len(one)) % SCENE_STEP == 0 for one in starts])
+        self._scenes = self._windows[is_sampled, : COARSE_PX**2]
+        self._scene_owners = self._owners[is_sampled]
+
+    def intervals(self, video: Thumbnails) -> Iterator[tuple[int, float, float]]:
         """Yield the index, start and end of each clip that a video shows, if only in part."""
-        covered_until = 0.0
+        verified_index, verified_offset = -1, 0.0
         for start, row in self._nearest_windows(video):
-            if start + WINDOW_SECONDS <= covered_until:
-                continue
             index = int(self._owners[row])
             clip, offset = self._clips[index], start - self._starts[row]
+            # A repeated action may also match a period too early, so other offsets are verified.
+            if index == verified_index and abs(offset - verified_offset) <= MAX_SHIFT_SECONDS:
+                continue
             # The margin keeps out the frames beside the clip, at any shift.
             inside = offset + MAX_SHIFT_SECONDS, offset + clip.duration - MAX_SHIFT_SECONDS
-            around = start + (WINDOW_SECONDS + np.array([-1, 1]) * VERIFIED_SECONDS) / 2
+            around = start + (self._seconds + np.array([-1, 1]) * VERIFIED_SECONDS) / 2
             frames = slice(*np.searchsorted(video.seconds, np.clip(around, *inside)))
             shift = _verified_shift(video.pixels[frames], video.seconds[frames] - offset, clip)
             if shift is not None:
-                covered_until = offset - shift + clip.duration
-                yield index, offset - shift, covered_until
+                verified_index, verified_offset = index, offset - shift
+                yield index, verified_offset, verified_offset + clip.duration
 
     def _nearest_windows(self, video: Thumbnails) -> Iterator[tuple[float, int]]:
         """Yield the start of each window that is similar to a clip's, and that window's row."""
-        starts = _window_starts(video, VIDEO_STRIDE_SECONDS)
-        for first in range(0, len(starts) if len(self._windows) else 0, BLOCK_SIZE):
+        starts = _window_starts(video, self._seconds, self._stride)
+        for first in range(0, len(starts), BLOCK_SIZE):
             block = starts[first : first + BLOCK_SIZE]
-            windows = _describe_windows(video, block)
+            windows = _describe_windows(video, block, self._seconds)
             rows = self._rows_in_scenes_of(windows)
             if not len(rows):
                 continue
@@ -133,7 +157,7 @@ class ClipIndex:
     def _rows_in_scenes_of(self, windows: Floats) -> IntArray:
         """Return the rows of the clips that have a background like that of one of the windows."""
         similarities = (windows[:, : COARSE_PX**2] @ self._scenes.T).max(axis=0)
-        has_scene = np.zeros(len(self._clips), bool)
+        has_scene = np.zeros(max(self._clips) + 1, bool)
         has_scene[self._scene_owners[similarities > MIN_SCENE_CORRELATION * BACKGROUND_WEIGHT]] = (
             True
         )
@@ -159,17 +183,15 @@ def whole_copies(clips: Sequence[Thumbnails]) -> Iterator[tuple[int, int]]:
                 yield other, index
 
 
-def _window_starts(video: Thumbnails, stride: float) -> Floats:
-    return np.arange(0, video.duration - WINDOW_SECONDS + 1e-3, stride)
+def _window_starts(video: Thumbnails, seconds: float, stride: float) -> Floats:
+    return np.arange(0, video.duration - seconds + 1e-3, stride)
 
 
-def _describe_windows(video: Thumbnails, starts: Floats) -> Floats:
-    if not len(starts):
-        return np.empty((0, NUM_BINS * COARSE_PX**2), np.float32)
-    first, stop = np.searchsorted(video.seconds, (starts[0], starts[-1] + WINDOW_SECONDS))
+def _describe_windows(video: Thumbnails, starts: Floats, seconds: float) -> Floats:
+    first, stop = np.searchsorted(video.seconds, (starts[0], starts[-1] + seconds))
     frames = slice(max(0, first - 1), stop + 1)
     coarse = video.pixels[frames].astype(np.float32) @ _resampling(COARSE_PX, ZOOMS[0])
-    return _descriptors(_binned(video.seconds[frames], coarse, starts, WINDOW_SECONDS))
+    return _descriptors(_binned(video.seconds[frames], coarse, starts, seconds))
 
 
 def _describe_whole(video: Thumbnails, zooms: Sequence[tuple[float, float]]) -> Floats:
@@ -209,7 +231,7 @@ def _verified_shift(
     changes = _changes(ours)
     if not _is_distinctive(changes):
         return None
-    rows = np.searchsorted((clip.seconds[1:] + clip.seconds[:-1]) / 2, seconds + SHIFTS[:, None])
+    rows = _nearest_frames(clip, seconds + SHIFTS[:, None])
     shifted = _centred(clip.pixels[rows.min() : rows.max() + 1])[rows - rows.min()]
     best = int(np.argmax(_unit(_flat(_changes(shifted))) @ _unit(changes.ravel())))
     # A converted frame rate moves each frame by up to a frame, which matters in fast motion.
@@ -218,10 +240,33 @@ def _verified_shift(
     least = MIN_FAINT_CORRELATION if changes.std() < FAINT_CHANGE else MIN_CORRELATION
     is_same = (
         _unit(_changes(theirs).ravel()) @ _unit(changes.ravel()) >= max(least, min_correlation)
-        and _unit(ours.mean(axis=0)) @ _unit(theirs.mean(axis=0)) >= MIN_BACKGROUND_CORRELATION
+        and _have_same_background(ours, theirs)
         and _steps(ours) @ _steps(theirs) >= MIN_STEP_CORRELATION
     )
     return float(SHIFTS[best]) if is_same else None
+
+
+def _nearest_frames(clip: Thumbnails, seconds: Floats) -> IntArray:
+    return np.searchsorted((clip.seconds[1:] + clip.seconds[:-1]) / 2, seconds)
+
+
+def _have_same_background(ours: Floats, theirs: Floats) -> bool:
+    return bool(_unit(ours.mean(axis=0)) @ _unit(theirs.mean(axis=0)) >= MIN_BACKGROUND_CORRELATION)
+
+
+def _is_still(video: Thumbnails) -> bool:
+    return bool(_changes(_centred(video.pixels)).std() < STILL_CHANGE)
+
+
+def _looks_identical(video: Thumbnails, clip: Thumbnails) -> bool:
+    ours = _centred(video.pixels)
+    theirs = _centred(clip.pixels[_nearest_frames(clip, video.seconds)])
+    errors = ours - theirs
+    return bool(
+        _have_same_background(ours, theirs)
+        and abs(errors.mean(axis=0)).max() < MAX_BACKGROUND_ERROR
+        and abs(_changes(errors)).max() < MAX_CHANGE_ERROR
+    )
 
 
 def _is_distinctive(changes: Floats) -> bool:

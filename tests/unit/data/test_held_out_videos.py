@@ -63,11 +63,27 @@ def test_exact_copies_and_named_recordings_leak(make_video):
     assert ids == {leak.video_id for leak in leaking}
 
 
+@pytest.mark.parametrize(
+    ("path", "group", "leaks"),
+    [
+        *((path, "1", False) for path in ("1.mp4", "a/1.mp4", "1_0002.mp4")),
+        ("007.mp4", "007", False),
+        ("1/cam.mp4", "1", True),
+        ("a/1.mp4", "a/1", True),
+        ("20240105.mp4", "20240105", True),
+    ],
+)
+def test_a_numbered_file_is_not_a_recording_of_the_group_with_that_number(path, group, leaks):
+    clips = [video("x.avi", "x", group=group, role="test")]
+
+    assert bool(leaking_videos([video(path, "y", 99)], ".", clips, TestClips(".", "s"))) == leaks
+
+
 def filmed(name, frames, fps=FPS, **annotations):
     return probed(write(Path(f"{name}.avi"), frames, fps), **annotations)
 
 
-def is_kept(videos, clips, config=SPARSE, codec="jpeg"):
+def is_kept(videos, clips, config=SPARSE, codec="jpeg", with_clips=False):
     """Run the commands of the rules, and return for each video whether it is in the source."""
     files, source, tested, frames, pixels, test_pixels, out = map(Path, "abcdefg")
     write_probed(files, videos, {})
@@ -80,9 +96,9 @@ def is_kept(videos, clips, config=SPARSE, codec="jpeg"):
         extract_test_thumbnails.ExtractTestThumbnails(Path(), tested, "s", test_pixels)
     )
     part = select_source.PartConfig("s", tested=(TestClips(".", "s"),), root=".")
-    select_source.main(
-        select_source.SelectSource((source,), (part,), out, (tested,), (test_pixels,), (pixels,))
-    )
+    parts = {source: part} | ({tested: select_source.PartConfig("s")} if with_clips else {})
+    selection = (*parts,), (*parts.values(),), out, (tested,), (test_pixels,), (pixels,)
+    select_source.main(select_source.SelectSource(*selection))
     return [video.video_id in select_source.read_source(out) for video in videos]
 
 
@@ -188,6 +204,46 @@ def test_an_unlabelled_copy_in_the_tested_dataset_stays_out():
     clips = [filmed(role, footage(seed, 1), role=role) for role, seed in roles.items()]
 
     assert is_kept(clips, clips) == [False, False, True]
+
+
+@pytest.mark.slow
+def test_a_still_clip_is_found_as_a_whole_video():
+    (frame,), (other_pose,) = footage(1, 1)[:1], footage(2, 1)[:1]
+    insect = [cv2.circle(frame.copy(), (9 + n, 36), 2, (255,) * 3, -1) for n in range(40)]
+    videos = [
+        filmed("copy", converted([frame] * 40, 15), 15),
+        filmed("other_pose", [other_pose] * 40),
+        filmed("longer", [frame] * 60),
+        filmed("insect", insect),
+    ]
+
+    assert is_kept(videos, [filmed("clip", [frame] * 40, role="test")]) == [False, *[True] * 3]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("seconds", "speed"), [(0.8, 1), (1, 1), (1.2, 1), (2, 3.5)])
+def test_short_and_fast_clips_are_found_in_a_recording(seconds, speed, caplog):
+    frames = footage(1, 80, speed=speed)[: 20 * FPS]
+    clips = [filmed(n, frames[n : n + round(seconds * FPS)], role="test") for n in (125, 243)]
+
+    assert is_kept(segments(filmed("uncut", frames), 5), clips) == [True, False, False, True]
+    assert "too short" not in caplog.text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("seconds", "is_reported"), [(2, False), (6, True)])
+def test_clips_that_are_too_short_for_recordings_are_counted(seconds, is_reported, caplog):
+    clips = [filmed(n, footage(n, length), role="test") for n, length in enumerate((0.5, 2))]
+
+    assert is_kept([filmed("other", footage(3, seconds))], clips) == [True]
+    assert ("1 of 2" in caplog.text) == is_reported
+
+
+def test_a_part_of_a_source_may_be_left_out_whole():
+    frames = footage(1, 1)
+    clips = [filmed("clip", frames, role="test"), filmed("trained", footage(2, 1), role="train")]
+
+    assert is_kept([filmed("copy", converted(frames, FPS))], clips, with_clips=True) == [False]
 
 
 def test_a_source_of_only_test_footage_is_refused():

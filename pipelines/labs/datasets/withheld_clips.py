@@ -52,8 +52,9 @@ def withhold_leaks(
     has_guessed = False
     for split in split_names_of(videos):
         tests = videos_in_role(videos, split, ["test"])
+        test_scenes = _revealing_scenes(scenes, tests, videos_in_role(videos, split, ["train"]))
         tested = {origin for video in tests for origin in origins[video.path]}
-        test_scenes = {scenes.get(video.path) for video in tests}
+        tested = {origin for origin in tested if origin.kind != SCENE or origin in test_scenes}
         test_groups = {video.group for video in tests} - {None}
         kinds = Counter[str]()
         for video in videos_in_role(videos, split, ["train", "unlabelled"]):
@@ -93,6 +94,21 @@ def withhold_leaks(
         refusals=refusals,
         final_only={**final_only},
     )
+
+
+def _revealing_scenes(
+    scenes: Mapping[str, Origin], tests: Sequence[Video], trained: Sequence[Video]
+) -> set[Origin]:
+    """Return the scenes with a test and a training clip of one class.
+
+    A scene is only a guess at a recording. If it is trained on with other classes alone,
+    recognising it can't raise the score.
+    """
+    test_pairs, training_pairs = (
+        {(scenes[video.path], video.label) for video in videos if video.path in scenes}
+        for videos in (tests, trained)
+    )
+    return {scene for scene, _ in test_pairs & training_pairs}
 
 
 def _list_choices(table: AnnotationTable, kinds: Sequence[str]) -> Iterator[str]:

@@ -254,6 +254,15 @@ def test_a_large_scene_of_several_classes_is_a_fixed_camera(scene, is_camera):
     assert withheld() == (set() if is_camera else {f"{number}.avi" for number in scene[:-1]})
 
 
+@pytest.mark.parametrize(("label", "expected"), [("a", {"0.avi"}), ("b", set())])
+def test_a_scene_leaks_only_if_it_can_reveal_a_label(label, expected):
+    others = [f"{n}.avi,{'ab'[n % 2]},inferred_scene_{n},train" for n in range(2, 20)]
+    shared = f"0.avi,{label},inferred_scene_1,train", "1.avi,a,inferred_scene_1,test"
+    write_table("video,label,group,split1", *shared, *others)
+
+    assert withheld() == expected
+
+
 @pytest.mark.slow
 def test_one_fixed_camera_keeps_its_training_clips():
     clips = [film("ab"[take % 2], 0, take, pan_px=0) for take in range(12)]

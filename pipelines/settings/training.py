@@ -195,12 +195,18 @@ class ScheduleConfig(Config):
 
     def check_inherited(self, key_path: str, built_in: "ScheduleConfig") -> None:
         """Raise a ConfigError if an edit of `unit` would count the preset's epochs as steps."""
-        has_drops = self.decay == "step" and self.drops and self.drops == built_in.drops
-        has_warmup = self.warmup == built_in.warmup and self.warmup % 1
-        if (built_in.unit, self.unit) == ("epochs", "steps") and (has_drops or has_warmup):
+        is_inherited = {
+            "drops": self.decay == "step" and self.drops and self.drops == built_in.drops,
+            "warmup": self.warmup == built_in.warmup and self.warmup % 1,
+            # A short trial may validate after each step.
+            "validate_every": self.validate_every == built_in.validate_every == 1
+            and self.length > 1000,
+        }
+        key = next((key for key, value in is_inherited.items() if value), "")
+        if (built_in.unit, self.unit) == ("epochs", "steps") and key:
             raise ConfigError(
                 f"{key_path}: expected steps, found the preset's epochs in "
-                f"`{'drops' if has_drops else 'warmup'}`. With `unit: steps`, give `length`, "
+                f"`{key}`. With `unit: steps`, give `length`, "
                 "`drops`, `warmup` and `validate_every` in steps"
             )
 

@@ -89,6 +89,7 @@ def test_a_teacher_with_one_split_serves_all_splits(make_plan):
         ({"length": 100}, "epochs"),
         ({"unit": "steps", "length": 900, "drops": [600], "warmup": 9}, "steps"),
         ({"unit": "steps"}, None),
+        ({"unit": "steps", "length": 9000, "drops": [600], "warmup": 9}, None),
         ({"unit": "steps", "length": 1500, "warmup": 9}, None),
         ({"unit": "steps", "length": 900, "drops": [600]}, None),
     ],

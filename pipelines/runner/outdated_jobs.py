@@ -12,6 +12,13 @@ from pipelines.runner.repeated_work import is_still_forced
 from pipelines.runner.reuse import JobVariables, RunJob
 from pipelines.upgrade.wrong_results import RULES, FinishedJob, Settings, explain_wrong_result
 
+# Why a wrong job is outdated, kept until it has finished: a started job has no output to test.
+RENEWALS = REQUESTS.with_name("renewals")
+
+
+def _renewal_path(output: str) -> Path:
+    return RENEWALS / request_path(output).name
+
 
 def _has_test_footage(settings: Settings, stamp: Mapping[str, str]) -> bool:
     from pipelines.labs.classifiers.unlabelled_clips import used_test_footage  # slow to load
@@ -34,20 +41,24 @@ class OutdatedJobs:
 
     def _is_wrong(self, job: Snakemake) -> bool:
         name = self._rules.name_of(job.rule)
-        if name not in RULES or not Path(job.output[0]).exists():
+        if name not in RULES:
             return False
+        output = str(job.output[0])
+        renewal = _renewal_path(output)
+        if not Path(output).exists():
+            reason = renewal.read_text("utf-8") if renewal.exists() else ""
+        elif (reason := self._explain(name, job)) and not self._rules.is_dry:
+            write_text(renewal, reason)
+        if reason:
+            self._outputs_by_reason.setdefault(reason, set()).add(output)
+        return bool(reason)
+
+    def _explain(self, name: str, job: Snakemake) -> str:
         planned = self._rules.job(job.rule, frozenset(job.wildcards.items()))
         finished = FinishedJob(
             [*map(Path, job.output)], lambda: planned.stage.settings, _has_test_footage
         )
-        if reason := explain_wrong_result(name, finished):
-            self._outputs_by_reason.setdefault(reason, set()).add(str(job.output[0]))
-        return bool(reason)
-
-    def request_renewal(self) -> None:
-        """Force the wrong jobs until they finish, since a started job has no output to test."""
-        for output in set().union(*self._outputs_by_reason.values()):
-            write_text(request_path(output), output)
+        return explain_wrong_result(name, finished)
 
     def describe(self) -> str:
         """Return a line for each reason why stored results are wrong."""
@@ -57,7 +68,7 @@ class OutdatedJobs:
         )
 
 
-def run_requested(run: RunJob, rule: Snakemake, job: JobVariables) -> None:
-    """Run a job that is never reused, and end its request."""
+def run_renewing(run: RunJob, rule: Snakemake, job: JobVariables) -> None:
+    """Run a job, and end its renewal if it has one."""
     run(rule, job)
-    request_path(job["output"][0]).unlink(missing_ok=True)
+    _renewal_path(job["output"][0]).unlink(missing_ok=True)

@@ -56,13 +56,14 @@ def turn_off_trigger(trigger: str, rules: Collection[Snakemake]) -> None:
 
 
 def treat_as_incomplete(is_unfinished: Callable[[Snakemake], bool]) -> None:
-    """Make --rerun-incomplete start these jobs, even if their outputs are old or missing.
+    """Force these jobs, even if their outputs are old or missing.
 
     Snakemake forgets --forcerun with its run, and makes a missing file only if a job needs it.
     """
 
     async def outputs(job: Snakemake) -> list[Snakemake]:
-        return [*job.output]
+        job.dag.forcefiles.update(job.output)  # An importing workflow has no --rerun-incomplete.
+        return []
 
     _replace_check("incomplete", lambda job: outputs(job) if is_unfinished(job) else None)
 

@@ -26,7 +26,7 @@ class FinishedJob(NamedTuple):
 
 
 class WrongResult(NamedTuple):
-    """`is_wrong` must be false once the job has run again. That run reuses no former output."""
+    """`is_wrong` must be false once the job has run again, so the job must not reuse its output."""
 
     rules: tuple[str, ...]
     is_wrong: Callable[[FinishedJob], bool]

@@ -53,6 +53,8 @@ def leaking_videos(
         for video in videos
         if video.checksum in checksums
         or not groups.isdisjoint(_possible_groups(video.path, tested.recording))
+        # A long video is a recording, even if it is named by a number.
+        or (recording_id(video.video_id) != video.video_id and Path(video.path).stem in groups)
     }
     whole = (video for video in videos if recording_id(video.video_id) == video.video_id)
     remaining = [video for video in whole if video.path not in leaking]

@@ -47,6 +47,8 @@ MIN_BACKGROUND_CORRELATION = 0.98
 MIN_CORRELATION, MIN_FAINT_CORRELATION, FAINT_CHANGE = 0.9, 0.8, 2.5
 # For two labelled clips, which often repeat an action: pitches from a fixed camera reach 0.96.
 MIN_COPY_CORRELATION = 0.985
+# In grey levels. A stimulus or a fade may dominate the changes of clips whose animals differ.
+MAX_LOCAL_ERROR = 15.0
 # Of the differences of consecutive frames. Any two slow drifts have similar changes.
 MIN_STEP_CORRELATION = 0.4
 MIN_CHANGE = 0.25  # root mean square, in grey levels; less may be a pattern of the compression
@@ -56,7 +58,7 @@ TIMESTAMP_ROWS, TIMESTAMP_PIXELS, TIMESTAMP_SHARE = 3, 6, 0.75
 MIN_OVERLAP_SECONDS = 0.05  # An alignment is no more exact.
 # In grey levels: the root mean square of a still clip's changes, and the most by which a pixel of
 # its copy differs, in the background and in the changes.
-STILL_CHANGE, MAX_BACKGROUND_ERROR, MAX_CHANGE_ERROR = 1.0, 20.0, 4.0
+STILL_CHANGE, MAX_BACKGROUND_ERROR, MAX_CHANGE_ERROR = 1.0, 8.0, 4.0
 
 
 class ClipIndex:
@@ -241,6 +243,7 @@ def _verified_shift(
     is_same = (
         _unit(_changes(theirs).ravel()) @ _unit(changes.ravel()) >= max(least, min_correlation)
         and _have_same_background(ours, theirs)
+        and not (min_correlation and _differ_locally(ours, theirs))
         and _steps(ours) @ _steps(theirs) >= MIN_STEP_CORRELATION
     )
     return float(SHIFTS[best]) if is_same else None
@@ -252,6 +255,13 @@ def _nearest_frames(clip: Thumbnails, seconds: Floats) -> IntArray:
 
 def _have_same_background(ours: Floats, theirs: Floats) -> bool:
     return bool(_unit(ours.mean(axis=0)) @ _unit(theirs.mean(axis=0)) >= MIN_BACKGROUND_CORRELATION)
+
+
+def _differ_locally(ours: Floats, theirs: Floats) -> bool:
+    """Return whether a pixel differs by more than its own changes can explain."""
+    errors = np.sqrt(np.square(ours - theirs).mean(axis=0))
+    explained = np.minimum(ours.std(axis=0), theirs.std(axis=0)) / 2
+    return bool((errors - explained).max() > MAX_LOCAL_ERROR)
 
 
 def _is_still(video: Thumbnails) -> bool:

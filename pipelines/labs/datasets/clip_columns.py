@@ -8,6 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
+from string import digits
 
 from pipelines.io.errors import DatasetError, listed
 from pipelines.labs.annotations.annotation_table import COLUMNS, AnnotationTable
@@ -23,6 +24,8 @@ Columns = Mapping[str, Mapping[str, str]]  # values by heading and clip
 MAX_FOLDS = 20
 # Matches a cross-validation fold such as "3" or "fold_3". Fold -1 means training only.
 _FOLD = re.compile(r"(?:(?:fold|split)[ _-]*)?(-?\d{1,3})(?:\.0)?", re.IGNORECASE)
+# A session may be a date or a number, so it never replaces the subjects.
+_SESSION = re.compile("sess|sitzung|séance|sesi|sesj|сесси|会话|セッション", re.IGNORECASE)
 # A column with only these values is a flag, not a subject id.
 _YES_AND_NO = frozenset(
     ("0", "1", "yes", "no", "y", "n", "true", "false", "x", "ja", "nein", "oui", "non", "si", "sí")
@@ -108,7 +111,7 @@ def animals(table: AnnotationTable) -> tuple[str, Mapping[str, str]]:
     recordings = {
         name: texts
         for name, texts in columns["recording"].items()
-        if not subjects or not _is_within_subjects(title(name), texts, subjects)
+        if not subjects or not _is_within_subjects(table, name, heading)
     }
     if recordings or subjects:
         return _coarsest(table, recordings) if recordings else (heading, subjects)
@@ -140,13 +143,20 @@ def _coarsest(table: AnnotationTable, columns: Columns) -> tuple[str, Mapping[st
     return "", {}
 
 
-def _is_within_subjects(
-    column: Title, recordings: Mapping[str, str], subjects: Mapping[str, str]
-) -> bool:
-    """Return whether each recording has one subject, or each subject may have its own session 1."""
-    names_files = bool(column.kinds & {"source", "video", "file"})
-    is_renumbered = not names_files and bool(_recurring_names(recordings, subjects))
-    return is_renumbered or _determines(recordings, subjects)
+def _is_within_subjects(table: AnnotationTable, heading: str, subject: str) -> bool:
+    """Return whether each recording has one subject, or each subject may have its own trial 1."""
+    columns = _grouping_columns(table)
+    recordings, subjects = columns["recording"][heading], columns["subject"][subject]
+    if _SESSION.search(heading) or _determines(recordings, subjects):
+        return True
+    if not _recurring_names(recordings, subjects) or _determines(subjects, recordings):
+        return False
+    num_recordings, num_subjects = len({*recordings.values()}), len({*subjects.values()})
+    if not title(heading).kinds & {"source", "video", "file"} or num_recordings < num_subjects:
+        return True
+    if num_subjects > 2 and not (table.splits or table.groups):  # Two may be left and right.
+        raise _which_animal(table, [subject, heading])
+    return False
 
 
 def _recurring_names(names: Mapping[str, str], groups: Mapping[str, str]) -> set[str]:
@@ -160,6 +170,8 @@ def _recurring_names(names: Mapping[str, str], groups: Mapping[str, str]) -> set
         by_group[groups.get(clip) or clip].add(name)
     counts = Counter(name for together in by_group.values() for name in together)
     everywhere = {name for name, count in counts.items() if 1 < count == len(by_group)}
+    if everywhere and len({name.rstrip(digits) for name in counts}) == 1:
+        return {*counts}  # Each cage has its own mouse 1, and only some have a mouse 4.
     linked = {name: {name} for name in counts.keys() - everywhere}
     for together in (in_group - everywhere for in_group in by_group.values()):
         if together and not together <= linked[min(together)]:
@@ -207,14 +219,22 @@ def find_units(table: AnnotationTable, groups: Mapping[str, str], options: CsvOp
     if not named:
         heading, names = animals(table)
         units[heading] = named = {clip: name.casefold() for clip, name in names.items()}
+    columns = _grouping_columns(table)
+    for heading, names in {**columns["recording"], **columns["id"]}.items():
+        # The groups were copied from this column, and new rows have none yet.
+        if named and all(names.get(clip) == group for clip, group in named.items()):
+            units[heading] = {clip: name.casefold() for clip, name in names.items()}
+            named = {**names}
     labels = {row.clip: label.casefold() for row in table.rows if (label := row.values["label"])}
     candidates = {}
-    for heading, texts in _grouping_columns(table)["subject"].items():
+    for heading, texts in columns["subject"].items():
         names = {clip: text.casefold() for clip, text in texts.items()}
         labelled = {clip: names[clip] for clip in names.keys() & labels.keys()}
         if not (_determines(labelled, labels) and _determines(labels, labelled)):
             candidates[heading] = names
-    heading, subjects = _coarsest(table, candidates)
+    # Of several columns, one with two values is a category, such as the species.
+    individuals = {name: texts for name, texts in candidates.items() if len({*texts.values()}) > 2}
+    heading, subjects = _coarsest(table, individuals or candidates)
     recurring = _recurring_names(subjects, named)
     units.setdefault(heading, {c: name for c, name in subjects.items() if name not in recurring})
     return {heading: names for heading, names in units.items() if heading}

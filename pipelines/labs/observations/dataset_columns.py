@@ -95,7 +95,9 @@ def group_by_units(dataset: AnnotatedDataset, independent: str) -> Folds:
         links += [(one.path, GROUP, f"group {one.group}") for one in folds.recordings]
         merged = find_units(paths, links, GROUP)
         is_coarser = merged.number < len({one.group for one in folds.recordings})
-        if is_coarser and _are_testable(recordings, merged):
+        # Two names, such as male and female, don't overrule the user's groups.
+        is_category = has_groups and name == column and not independent and merged.number <= 2
+        if is_coarser and not is_category and _are_testable(recordings, merged):
             warnings = [*folds.warnings, *_describe_gaps(name, cells, units)]
             deciding = "" if has_groups else folds.column or units.column
             folds = Folds(_in_groups(recordings, merged), deciding, warnings)

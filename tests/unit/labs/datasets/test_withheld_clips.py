@@ -201,6 +201,10 @@ def named(prefix, size, offset=0, period=24):
         ({"source_video": named("day", 6), "mouse": named("m", 2)}, [12, 13, 14, 15]),
         ({"session": named("day", 2, period=4), "mouse": named("m", 8)}, []),
         ({"group": named("day", 4), "mouse": named("m", 4, offset=2)}, [14, 15]),
+        ({"source_video": named("side", 1, period=2), "participant": named("p", 4)}, []),
+        ({"session": named("cohort", 12), "mouse": named("m", 4)}, []),
+        ({"group": named("cage", 4), "mouse": lambda n: f"{n % (4 if n // 4 % 2 else 3) + 1}"}, []),
+        ({"group": named("m", 4), "subject": named("m", 4), "animal": named("kind", 12)}, []),
         ({"mouse": lambda n: f"{'m' if n < 16 else 'M'}{n // 3}"}, [15]),
     ],
 )

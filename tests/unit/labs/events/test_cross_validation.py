@@ -123,14 +123,16 @@ def test_folds_that_divide_no_unit_stay_as_they_are(mice, header, rows):
     assert group_by_units(study, "") == ([one for one in study.recordings if one.events], "", [])
 
 
-def test_groups_that_share_a_subject_are_in_one_fold(mice):
+@pytest.mark.parametrize(("subjects", "num_groups"), [("aabc", 3), ("aabb", 4)])
+def test_groups_that_share_one_of_several_subjects_are_in_one_fold(mice, subjects, num_groups):
     Path("mice.boris").unlink()
-    lines = [f"{name}.mp4,{name[0]},day {name},0,2,groom" for name in ("a1", "a2", "b1", "b2")]
+    names = zip(("a1", "a2", "b1", "b2"), subjects, strict=True)
+    lines = [f"{name}.mp4,{subject},day {name},0,2,groom" for name, subject in names]
     Path("annotations.csv").write_text("\n".join(["video,subject,group,start,end,label", *lines]))
 
-    groups = [one.group for one in group_by_units(annotated(mice), "").recordings]
+    groups = {one.group for one in group_by_units(annotated(mice), "").recordings}
 
-    assert groups == ["a1.mp4", "a1.mp4", "b1.mp4", "b1.mp4"]
+    assert len(groups) == num_groups
 
 
 def test_the_videos_of_one_boris_observation_are_in_one_fold(mice):

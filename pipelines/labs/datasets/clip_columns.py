@@ -149,14 +149,25 @@ def _is_within_subjects(table: AnnotationTable, heading: str, subject: str) -> b
     recordings, subjects = columns["recording"][heading], columns["subject"][subject]
     if _SESSION.search(heading) or _determines(recordings, subjects):
         return True
-    if not _recurring_names(recordings, subjects) or _determines(subjects, recordings):
+    if _determines(subjects, recordings):
         return False
-    num_recordings, num_subjects = len({*recordings.values()}), len({*subjects.values()})
-    if not title(heading).kinds & {"source", "video", "file"} or num_recordings < num_subjects:
+    if not title(heading).kinds & {"source", "video", "file"}:
         return True
-    if num_subjects > 2 and not (table.splits or table.groups):  # Two may be left and right.
+    if not _recurring_names(recordings, subjects):
+        return False
+    if len({*recordings.values()}) < len({*subjects.values()}):
+        return True
+    # Either each animal has its own take 1, or each video has its own left cage.
+    if not (table.splits or table.groups):
         raise _which_animal(table, [subject, heading])
-    return False
+    return bool(table.splits) and all(_holds_out(table, name, subjects) for name in table.splits)
+
+
+def _holds_out(table: AnnotationTable, split: str, names: Mapping[str, str]) -> bool:
+    """Return whether no name has both a training and a test clip."""
+    roles, rows = table.roles(split), table.by_clip()
+    pairs = {(name, roles.get(rows[clip][split])) for clip, name in names.items()}
+    return not any((name, "train") in pairs for name, role in pairs if role == "test")
 
 
 def _recurring_names(names: Mapping[str, str], groups: Mapping[str, str]) -> set[str]:
@@ -170,7 +181,8 @@ def _recurring_names(names: Mapping[str, str], groups: Mapping[str, str]) -> set
         by_group[groups.get(clip) or clip].add(name)
     counts = Counter(name for together in by_group.values() for name in together)
     everywhere = {name for name, count in counts.items() if 1 < count == len(by_group)}
-    if everywhere and len({name.rstrip(digits) for name in counts}) == 1:
+    is_counted = any(len(together) == len(counts) for together in by_group.values())
+    if everywhere and is_counted and len({name.rstrip(digits) for name in counts}) == 1:
         return {*counts}  # Each cage has its own mouse 1, and only some have a mouse 4.
     linked = {name: {name} for name in counts.keys() - everywhere}
     for together in (in_group - everywhere for in_group in by_group.values()):

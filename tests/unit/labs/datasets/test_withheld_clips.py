@@ -214,13 +214,19 @@ def test_the_columns_that_count_in_a_given_split(columns, expected):
     assert withheld() == {f"{number}.avi" for number in expected}
 
 
+def test_two_names_in_every_recording_may_be_cages_or_people():
+    write_columns(source_video=named("day", 4), subject=named("cage", 2, period=2))
+
+    with pytest.raises(DatasetError, match="source_video"):
+        listing()
+
+
 @pytest.mark.parametrize(
     ("columns", "group_size", "is_merged"),
     [
         ({"group": named("day", 1), "animal": named("species", 1, period=2)}, 1, False),
         ({"group": named("day", 4), "mouse": named("m", 4, offset=2)}, 4, False),
         ({"group": named("day", 2), "mouse": named("m", 6)}, 6, True),
-        ({"source_video": named("day", 4), "subject": named("cage", 2, period=2)}, 4, False),
         ({"source_video": named("day", 6), "mouse": named("m", 2)}, 6, False),
     ],
 )

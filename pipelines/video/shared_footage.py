@@ -48,7 +48,7 @@ MIN_CORRELATION, MIN_FAINT_CORRELATION, FAINT_CHANGE = 0.9, 0.8, 2.5
 # For two labelled clips, which often repeat an action: pitches from a fixed camera reach 0.96.
 MIN_COPY_CORRELATION = 0.985
 # In grey levels. A stimulus or a fade may dominate the changes of clips whose animals differ.
-MAX_LOCAL_ERROR = 15.0
+MAX_LOCAL_ERROR = 6.0  # Converted copies of real clips reach 3.5.
 # Of the differences of consecutive frames. Any two slow drifts have similar changes.
 MIN_STEP_CORRELATION = 0.4
 MIN_CHANGE = 0.25  # root mean square, in grey levels; less may be a pattern of the compression

@@ -48,7 +48,7 @@ MIN_CORRELATION, MIN_FAINT_CORRELATION, FAINT_CHANGE = 0.9, 0.8, 2.5
 # For two labelled clips, which often repeat an action: pitches from a fixed camera reach 0.96.
 MIN_COPY_CORRELATION = 0.985
 # In grey levels. A stimulus or a fade may dominate the changes of clips whose animals differ.
-MAX_LOCAL_ERROR = 6.0  # Converted copies of real clips reach 3.5.
+MAX_LOCAL_ERROR = 6.0
 # Of the differences of consecutive frames. Any two slow drifts have similar changes.
 MIN_STEP_CORRELATION = 0.4
 MIN_CHANGE = 0.25  # root mean square, in grey levels; less may be a pattern of the compression
@@ -259,6 +259,7 @@ def _have_same_background(ours: Floats, theirs: Floats) -> bool:
 
 def _differ_locally(ours: Floats, theirs: Floats) -> bool:
     """Return whether a pixel differs by more than its own changes can explain."""
+    theirs = theirs * (ours.std() / theirs.std())  # A conversion may change the range of levels.
     errors = np.sqrt(np.square(ours - theirs).mean(axis=0))
     explained = np.minimum(ours.std(axis=0), theirs.std(axis=0)) / 2
     return bool((errors - explained).max() > MAX_LOCAL_ERROR)

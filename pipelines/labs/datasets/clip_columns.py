@@ -26,6 +26,7 @@ MAX_FOLDS = 20
 _FOLD = re.compile(r"(?:(?:fold|split)[ _-]*)?(-?\d{1,3})(?:\.0)?", re.IGNORECASE)
 # A session may be a date or a number, so it never replaces the subjects.
 _SESSION = re.compile("sess|sitzung|séance|sesi|sesj|сесси|会话|セッション", re.IGNORECASE)
+_DATE = re.compile(r"\d{1,4}[-./]\d\d?[-./]\d+$")
 # A column with only these values is a flag, not a subject id.
 _YES_AND_NO = frozenset(
     ("0", "1", "yes", "no", "y", "n", "true", "false", "x", "ja", "nein", "oui", "non", "si", "sí")
@@ -151,13 +152,16 @@ def _is_within_subjects(table: AnnotationTable, heading: str, subject: str) -> b
         return True
     if _determines(subjects, recordings):
         return False
-    if not title(heading).kinds & {"source", "video", "file"}:
+    is_file = title(heading).kinds & {"source", "video", "file"}
+    if not is_file and all(map(_DATE.match, recordings.values())):
         return True
     if not _recurring_names(recordings, subjects):
         return False
-    if len({*recordings.values()}) < len({*subjects.values()}):
+    if not is_file or len({*recordings.values()}) < len({*subjects.values()}):
         return True
     # Either each animal has its own take 1, or each video has its own left cage.
+    if not table.splits and (folds := folds_of(table)):
+        return _determines(subjects, folds)
     if not (table.splits or table.groups):
         raise _which_animal(table, [subject, heading])
     return bool(table.splits) and all(_holds_out(table, name, subjects) for name in table.splits)
@@ -165,8 +169,8 @@ def _is_within_subjects(table: AnnotationTable, heading: str, subject: str) -> b
 
 def _holds_out(table: AnnotationTable, split: str, names: Mapping[str, str]) -> bool:
     """Return whether no name has both a training and a test clip."""
-    roles, rows = table.roles(split), table.by_clip()
-    pairs = {(name, roles.get(rows[clip][split])) for clip, name in names.items()}
+    rows = table.by_clip()
+    pairs = {(name, rows[clip][split]) for clip, name in names.items()}
     return not any((name, "train") in pairs for name, role in pairs if role == "test")
 
 

@@ -96,7 +96,9 @@ def group_by_units(dataset: AnnotatedDataset, independent: str) -> Folds:
         merged = find_units(paths, links, GROUP)
         is_coarser = merged.number < len({one.group for one in folds.recordings})
         # Two names, such as male and female, don't overrule the user's groups.
-        is_category = has_groups and name == column and not independent and units.number <= 2
+        named = {path for path, key, value in cells if key == name and not is_placeholder(value)}
+        num_named = len({unit for path, unit in units.by_video.items() if path in named})
+        is_category = has_groups and name == column and not independent and num_named <= 2
         if is_coarser and not is_category and _are_testable(recordings, merged):
             warnings = [*folds.warnings, *_describe_gaps(name, cells, units)]
             deciding = "" if has_groups else folds.column or units.column

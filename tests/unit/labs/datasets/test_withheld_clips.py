@@ -214,6 +214,17 @@ def test_the_columns_that_count_in_a_given_split(columns, expected):
     assert withheld() == {f"{number}.avi" for number in expected}
 
 
+@pytest.mark.parametrize(
+    "roles",
+    [{"split1": lambda n: "Train" if n < 16 else "val"}, {"fold": named("", 4, period=3)}],
+    ids=["split", "fold"],
+)
+def test_splits_by_recording_tell_that_two_names_are_cages(roles):
+    write_columns(source_video=named("day", 4), subject=named("cage", 2, period=2), **roles)
+
+    assert not withheld()
+
+
 def test_two_names_in_every_recording_may_be_cages_or_people():
     write_columns(source_video=named("day", 4), subject=named("cage", 2, period=2))
 

@@ -26,7 +26,6 @@ MAX_FOLDS = 20
 _FOLD = re.compile(r"(?:(?:fold|split)[ _-]*)?(-?\d{1,3})(?:\.0)?", re.IGNORECASE)
 # A session may be a date or a number, so it never replaces the subjects.
 _SESSION = re.compile("sess|sitzung|séance|sesi|sesj|сесси|会话|セッション", re.IGNORECASE)
-_DATE = re.compile(r"\d{1,4}[-./]\d\d?[-./]\d+$")
 # A column with only these values is a flag, not a subject id.
 _YES_AND_NO = frozenset(
     ("0", "1", "yes", "no", "y", "n", "true", "false", "x", "ja", "nein", "oui", "non", "si", "sí")
@@ -150,21 +149,22 @@ def _is_within_subjects(table: AnnotationTable, heading: str, subject: str) -> b
     recordings, subjects = columns["recording"][heading], columns["subject"][subject]
     if _SESSION.search(heading) or _determines(recordings, subjects):
         return True
-    if _determines(subjects, recordings):
+    are_held_out = all(_holds_out(table, split, subjects) for split in table.splits)
+    if not title(heading).kinds & {"source", "video", "file"}:
+        return are_held_out  # It may be a day, on which several subjects were filmed.
+    if _determines(subjects, recordings) or not _recurring_names(recordings, subjects):
         return False
-    is_file = title(heading).kinds & {"source", "video", "file"}
-    if not is_file and all(map(_DATE.match, recordings.values())):
-        return True
-    if not _recurring_names(recordings, subjects):
-        return False
-    if not is_file or len({*recordings.values()}) < len({*subjects.values()}):
+    if len({*recordings.values()}) < len({*subjects.values()}):
         return True
     # Either each animal has its own take 1, or each video has its own left cage.
-    if not table.splits and (folds := folds_of(table)):
-        return _determines(subjects, folds)
-    if not (table.splits or table.groups):
+    if table.splits:
+        return are_held_out
+    if folds := folds_of(table):
+        in_folds = {clip: name for clip, name in subjects.items() if folds.get(clip, -1) >= 0}
+        return _determines(in_folds, folds)
+    if not table.groups:
         raise _which_animal(table, [subject, heading])
-    return bool(table.splits) and all(_holds_out(table, name, subjects) for name in table.splits)
+    return False
 
 
 def _holds_out(table: AnnotationTable, split: str, names: Mapping[str, str]) -> bool:

@@ -206,7 +206,7 @@ def _animal_kind(column: Title) -> str:
     return "id" if column.kinds == {"id"} and not column.rest else ""
 
 
-def _determines(texts: Mapping[str, str], outcomes: Mapping[str, str]) -> bool:
+def _determines(texts: Mapping[str, str], outcomes: Mapping[str, object]) -> bool:
     """Return whether a clip's value in one column (`texts`) determines its value in another."""
     return len({(text, outcomes.get(clip)) for clip, text in texts.items()}) == len(
         {*texts.values()}

@@ -84,7 +84,11 @@ def _remote_size(model: str, name: str) -> int:
 
     repository, revision = split_revision(model)
     url = hf_hub_url(repository, name, revision=revision)
-    headers, seconds = build_hf_headers(), constants.HF_HUB_DOWNLOAD_TIMEOUT
+    try:
+        headers, seconds = build_hf_headers(), constants.HF_HUB_DOWNLOAD_TIMEOUT
+    except OSError:  # The token is beside the cache, so its folder is the likely cause.
+        _check_cache()
+        raise
     try:
         # Not HEAD: some proxies block large files only when their content is requested.
         with http_stream_backoff(

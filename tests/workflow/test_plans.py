@@ -55,8 +55,8 @@ def test_jobs_where_splits_and_rows_share_work(workspace, make_video):
     work = workspace(
         datasets={"few": few, "many": many}, targets={"mine": target}, presets={"smoke": larger}
     )
-    for path in ("few/a.avi", "few/b.avi", "many/c.avi"):
-        make_video(work.folder / path, num_frames=4)
+    for seed, path in enumerate(["few/a.avi", "few/b.avi", "many/c.avi"]):
+        make_video(work.folder / path, num_frames=4, seed=seed)
     (work.folder / "few/annotations.csv").write_text(
         "video,label,group,split1,split2\na.avi,jump,g1,train,test\nb.avi,jump,g2,test,train\n"
     )

@@ -58,7 +58,7 @@ TIMESTAMP_ROWS, TIMESTAMP_PIXELS, TIMESTAMP_SHARE = 3, 6, 0.75
 MIN_OVERLAP_SECONDS = 0.05  # An alignment is no more exact.
 # In grey levels: the root mean square of a still clip's changes, and the most by which a pixel of
 # its copy differs, in the background and in the changes.
-STILL_CHANGE, MAX_BACKGROUND_ERROR, MAX_CHANGE_ERROR = 1.0, 8.0, 4.0
+STILL_CHANGE, MAX_BACKGROUND_ERROR, MAX_CHANGE_ERROR = 1.0, 13.0, 4.0
 
 
 class ClipIndex:

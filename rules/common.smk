@@ -1,22 +1,21 @@
-"""Definitions shared by all rules.
-
-`settings_of(FUNCTION)` is a JSON file with a job's settings, which that function in pipelines/plan/
-computes from the configuration.
-
-- `{stage}` in an output is a content hash of these settings and of the upstream stages, so other
-  settings give another folder. Within a folder, a job runs again only if an input file is newer.
-- A rule without `{stage}` has its settings file as an input, and runs again when that changes.
-
-`files(PATTERN)` fills a pattern with the job's wildcards and with `made_from` of its settings file,
-which holds the hashes of upstream stages. `{shard}`, unless it is a wildcard, expands to all shards.
-A placeholder without a value means that the job has no such input.
-
-`listed_by(FUNCTION, KEY)` is the paths that this function gives its `Stage` as `KEY=`.
-
-A rule's `shell` is one `python -m` command. pipelines/runner/jobs.py runs it without a shell and
-writes its output to the rule's `log`, so it can have no redirection, pipe or variable. A
-`localrule` finishes faster than a cluster would schedule it.
-"""
+# Definitions shared by all rules.
+#
+# `settings_of(FUNCTION)` is a JSON file with a job's settings, which that function in
+# pipelines/plan/ computes from the configuration.
+#
+# - `{stage}` in an output is a content hash of these settings and of the upstream stages, so other
+#   settings give another folder. Within a folder, a job runs again only if an input file is newer.
+# - A rule without `{stage}` has its settings file as an input, and runs again when that changes.
+#
+# `files(PATTERN)` fills a pattern with the job's wildcards and with `made_from` of its settings
+# file, which holds the hashes of upstream stages. `{shard}`, unless it is a wildcard, expands to
+# all shards. A placeholder without a value means that the job has no such input.
+#
+# `listed_by(FUNCTION, KEY)` is the paths that this function gives its `Stage` as `KEY=`.
+#
+# A rule's `shell` is one `python -m` command. pipelines/runner/jobs.py runs it without a shell and
+# writes its output to the rule's `log`, so it can have no redirection, pipe or variable. A
+# `localrule` finishes faster than a cluster would schedule it.
 
 import sys
 from pathlib import Path

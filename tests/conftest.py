@@ -99,7 +99,7 @@ def _write_video(
     path.parent.mkdir(parents=True, exist_ok=True)
     with av.open(str(path), "w") as container:
         stream = container.add_stream("mpeg4", rate=fps)
-        stream.height, stream.width, stream.pix_fmt = height, width, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = height, width, "yuv420p"
         for index in range(num_frames):
             frame = noise.copy()
             left = 2 * index % width

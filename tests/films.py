@@ -31,11 +31,15 @@ def write_film(
     frames = [_frame(picture, pixels) for picture in pictures]
     with av.open(str(path), "w", options=container_options) as file:
         stream = file.add_stream(codec, rate=fps, options=dict(EXACT))
-        stream.width, stream.height, stream.pix_fmt = frames[0].width, frames[0].height, pixels
-        stream.codec_context.max_b_frames, stream.codec_context.gop_size = 0, gop_size
-        stream.codec_context.bit_rate = 8_000_000
+        stream.cctx.width, stream.cctx.height, stream.cctx.pix_fmt = (
+            frames[0].width,
+            frames[0].height,
+            pixels,
+        )
+        stream.cctx.max_b_frames, stream.cctx.gop_size = 0, gop_size
+        stream.cctx.bit_rate = 8_000_000
         if milliseconds is not None:
-            stream.codec_context.time_base = stream.time_base = MILLISECOND
+            stream.cctx.time_base = stream.time_base = MILLISECOND
         if set_up is not None:
             set_up(stream)
         for number, frame in enumerate(frames):
@@ -58,8 +62,8 @@ def write_moving_square(
     path.parent.mkdir(parents=True, exist_ok=True)
     with av.open(str(path), "w") as file:
         stream = file.add_stream("mpeg4", rate=10, width=96, height=64, options=dict(EXACT))
-        stream.codec_context.max_b_frames = 0 if path.suffix == ".avi" else 2
-        stream.codec_context.gop_size = gop_size
+        stream.cctx.max_b_frames = 0 if path.suffix == ".avi" else 2
+        stream.cctx.gop_size = gop_size
         for number, position in zip(numbers, positions, strict=True):
             angle = 2 * np.pi * position / 80
             left, top = round(40 + 22 * np.cos(angle)), round(24 + 22 * np.sin(angle))

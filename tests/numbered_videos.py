@@ -33,8 +33,8 @@ def write_numbered(
     encoder, options = CODECS[codec]
     with av.open(str(path), "w", options={"movflags": flags} if "mp4" in path.name else {}) as file:
         stream = file.add_stream(encoder, fps, {**options, "g": str(gop_size)})
-        stream.height, stream.width, stream.bit_rate = height, SIZE[1], 800_000
-        stream.codec_context.thread_count = 1
+        stream.cctx.height, stream.cctx.width, stream.cctx.bit_rate = height, SIZE[1], 800_000
+        stream.cctx.thread_count = 1
         for number, tick in enumerate(ticks, first):
             bits = np.repeat(number >> np.arange(NUM_BITS) & 1, BIT_PX)
             frame = av.VideoFrame.from_ndarray(np.tile(np.uint8(255 * bits), (height, 1)), "gray")

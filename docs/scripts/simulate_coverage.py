@@ -169,7 +169,9 @@ def total_coverage(num_recordings: int, num_experiments: int) -> list[float]:
 
     pooled = ([Tally(*np.sum(tests, axis=(0, 1)))] for tests in (after, before))
     true_values = [value for value, *_ in estimate_all(ratings.reshape(-1, 2), *pooled)]
-    _, lows, highs = np.transpose([*map(estimate_all, ratings, after, before)], (2, 0, 1))
+    _, lows, highs = np.transpose(
+        [*map(estimate_all, ratings, after, before, strict=True)], (2, 0, 1)
+    )
     return (100 * np.mean((lows <= true_values) & (true_values <= highs), axis=0)).tolist()
 
 

@@ -77,7 +77,7 @@ def box_logits(
     from torchvision.ops import roi_align
 
     planes = model.backbone.forward_map(clips).mean(dim=2).float()
-    height, width = map(_side_in_cells, clips.shape[3:], planes.shape[2:])
+    height, width = map(_side_in_cells, clips.shape[3:], planes.shape[2:], strict=True)
     scale = torch.tensor([width, height, width, height], device=planes.device)
     rois = torch.cat([clip_of_box[:, None].to(planes), boxes.to(planes) * scale], dim=1)
     # `aligned` samples at cell centres, as in SlowFast (ROIAlign v2).

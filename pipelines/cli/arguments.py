@@ -75,7 +75,7 @@ def apply_machine_options(args: argparse.Namespace) -> None:
 
 
 @as_command()
-def load_given_model(args: argparse.Namespace, device: str | None) -> "Model":
+def load_given_model(args: argparse.Namespace, device: str | None) -> Model:
     """Load a command's model; warn of hardware options, such as --device, that don't apply."""
     from pipelines.labs.inference.event_member import Events
     from pipelines.labs.inference.members import EncoderConfig, MotionConfig, NetworkConfig

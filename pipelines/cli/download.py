@@ -10,7 +10,7 @@ from pipelines.io.errors import ConfigError, MachineError
 PART = "kinetics400_part"
 
 
-def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
+def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     parser = commands.add_parser(
         "download",
         help="download and unpack a dataset used in the papers",

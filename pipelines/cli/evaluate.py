@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 
-def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
+def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     parser = commands.add_parser(
         "evaluate", help="score a model on labelled clips, or features by a linear probe"
     )
@@ -57,12 +57,12 @@ def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]")
 
 
 def evaluate(
-    model: "Model | str | Path",
+    model: Model | str | Path,
     clips: str | Path,
     out: str | Path | None = None,
     *,
     new_clips: bool = False,
-) -> "Evaluation | ProbeEvaluation":
+) -> Evaluation | ProbeEvaluation:
     """Score a model on a folder of labelled clips, as `motion evaluate` does.
 
     A classifier gives an `Evaluation`. A model that only embeds gets [a linear
@@ -136,7 +136,7 @@ def _evaluate(args: argparse.Namespace) -> None:
         print_line(f"\n{args.out} has each clip's prediction")
 
 
-def _summary(evaluation: "Evaluation", training_date: str) -> Iterator[str]:
+def _summary(evaluation: Evaluation, training_date: str) -> Iterator[str]:
     from pipelines.labs.datasets.scene_groups import lack_groups
 
     num_clips = len(evaluation.predictions) - (evaluation.num_trained_on or 0)
@@ -166,7 +166,7 @@ def _summary(evaluation: "Evaluation", training_date: str) -> Iterator[str]:
     yield confusion.to_string(line_width=shutil.get_terminal_size().columns)
 
 
-def _format_classes(evaluation: "Evaluation") -> str:
+def _format_classes(evaluation: Evaluation) -> str:
     """Format the scores by class, with a dash for those that are undefined."""
     table = evaluation.by_class.rename_axis(index=None)
     table["precision"] = table["precision"].where(evaluation.confusion.sum() > 0)

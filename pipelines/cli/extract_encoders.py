@@ -30,7 +30,7 @@ class Encoders(msgspec.Struct):
     by_table: dict[str, tuple[str, str]] = {}  # The encoder's name and digest, by table path.
 
     @classmethod
-    def read(cls) -> "Encoders":
+    def read(cls) -> Encoders:
         try:
             stored = msgspec.json.decode(RECORD.read_bytes()) if RECORD.exists() else {}
             return msgspec.convert(migrate_json(RECORD, stored, ()), cls)

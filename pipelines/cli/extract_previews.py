@@ -36,7 +36,8 @@ class Previews:
         ):
             rate = Fraction(reader.fps).limit_denominator(1001)
             stream = container.add_stream("libx264", rate, options={"preset": "veryfast"})
-            stream.height, stream.width, stream.pix_fmt = size[0], 2 * size[1], "yuv420p"
+            encoder = stream.cctx
+            encoder.height, encoder.width, encoder.pix_fmt = size[0], 2 * size[1], "yuv420p"
             for motion, frame in zip(self._motion_images(video_id), reader, strict=False):
                 if motion is not None:
                     small = cv2.resize(motion, size[::-1], interpolation=cv2.INTER_AREA)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 RECENT_KEYS = Path(RECORDS, "class_keys")
 
 
-def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
+def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     label = commands.add_parser(
         "label", help="label videos or review detections in the browser, or import labels"
     )
@@ -178,7 +178,7 @@ def _refuse(path: Path, actual: str) -> ConfigError:
     )
 
 
-def _locate_new_table(options: "CsvOptions") -> "CsvOptions":
+def _locate_new_table(options: CsvOptions) -> CsvOptions:
     """Resolve --table against the working folder, unless the table exists among the recordings."""
     from msgspec.structs import replace
 
@@ -190,7 +190,7 @@ def _locate_new_table(options: "CsvOptions") -> "CsvOptions":
     return replace(options, annotations=str(Path(options.annotations).expanduser().absolute()))
 
 
-def _annotate(path: Path, options: "CsvOptions", is_blind: bool) -> NoReturn:
+def _annotate(path: Path, options: CsvOptions, is_blind: bool) -> NoReturn:
     from pipelines.labs.annotations.observed_file import read_sidecar
     from pipelines.labs.datasets.csv_adapter import table_path
     from pipelines.labs.labelling.playlist import open_annotations
@@ -242,9 +242,7 @@ def _review(
     _serve(playlist, review.name, opening, closing, is_blind)
 
 
-def _serve(
-    playlist: "Playlist", title: str, opening: str, closing: str, is_blind: bool
-) -> NoReturn:
+def _serve(playlist: Playlist, title: str, opening: str, closing: str, is_blind: bool) -> NoReturn:
     from pipelines.labs.labelling import blinding
     from pipelines.labs.labelling.annotate_recording import Editor
     from pipelines.labs.labelling.local_server import OPENING, serve

@@ -323,7 +323,7 @@ def _embed_into_folder(args: argparse.Namespace) -> None:
 
 
 @contextmanager
-def _all_results(args: argparse.Namespace) -> Iterator[tuple["Model", list["Prediction"]]]:
+def _all_results(args: argparse.Namespace) -> Iterator[tuple[Model, list[Prediction]]]:
     """Predict all videos, saving progress so that an interrupted command can resume."""
     from pipelines.io.unfinished import Unfinished
     from pipelines.labs.inference.model import Prediction
@@ -353,8 +353,8 @@ def _search(args: argparse.Namespace) -> None:
 
 
 def _embed_queries(
-    model: "Model", videos: Sequence[str], indexed: Sequence["Prediction"]
-) -> list["Prediction"]:
+    model: Model, videos: Sequence[str], indexed: Sequence[Prediction]
+) -> list[Prediction]:
     """Embed the queries; if the model can't run, fall back on their embeddings in the index."""
     try:
         return _results(model, videos)
@@ -440,13 +440,13 @@ def _export(args: argparse.Namespace) -> None:
 
 
 def _results(
-    model: "Model",
+    model: Model,
     videos: Sequence[str],
     every: float | None = None,
     shown: float | None = None,
     is_printing: bool = False,
-    unfinished: "Unfinished[Prediction] | None" = None,
-) -> list["Prediction"]:
+    unfinished: Unfinished[Prediction] | None = None,
+) -> list[Prediction]:
     """Classify videos, reusing an interrupted run's results; log unreadable ones at the end."""
     from pipelines.io.progress import Progress
     from pipelines.labs.inference.event_member import Events
@@ -487,7 +487,7 @@ def _results(
     return [result for results in by_video.values() for result in results]
 
 
-def _answer_line(result: "Prediction") -> str:
+def _answer_line(result: Prediction) -> str:
     from pipelines.labs.classifiers.calibration import stated_percent
 
     interval = "" if result.start is None else f"{result.start:8.1f} {result.end:8.1f}  "

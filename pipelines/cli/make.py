@@ -23,7 +23,7 @@ with the project's workflow and accepts all of its options:
 """
 
 
-def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
+def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     # With NUL as the option prefix, argparse treats Snakemake's options as positional arguments.
     parser = commands.add_parser(
         "make", help="build any result of the workflow", prefix_chars="\0", add_help=False

@@ -25,7 +25,7 @@ NETWORK_FILES = ("model.pt", "frames.json", "videos.parquet", "training.png", "R
 log = logging.getLogger(__name__)
 
 
-def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
+def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     parser = commands.add_parser("pretrain", help="pretrain a network on unlabelled videos")
     parser.set_defaults(command=_pretrain)
     parser.add_argument(
@@ -78,7 +78,7 @@ def _pretrain(args: argparse.Namespace) -> None:
     name_skipped(file, videos, args.method)
 
 
-def _read_settings(args: argparse.Namespace) -> "tuple[SettingsFile, Videos]":
+def _read_settings(args: argparse.Namespace) -> tuple[SettingsFile, Videos]:
     from pipelines.cli.pretrain_inputs import find_inputs
     from pipelines.cli.pretrain_settings import read_file
 
@@ -102,9 +102,7 @@ def _read_settings(args: argparse.Namespace) -> "tuple[SettingsFile, Videos]":
     return file, inputs.videos
 
 
-def _fit_to_folder(
-    file: "SettingsFile", videos: "Videos", source: Path, method: str
-) -> "SettingsFile":
+def _fit_to_folder(file: SettingsFile, videos: Videos, source: Path, method: str) -> SettingsFile:
     """Adapt batch sizes, clusters and schedules to the dataset's size; log and save them."""
     from pipelines.cli import pretrain_notices as notices
     from pipelines.cli.pretrain_schedules import trainings_of
@@ -137,7 +135,7 @@ def _fit_to_folder(
     return file
 
 
-def _describe(file: "SettingsFile", method: str, are_photos: bool) -> Iterator[str]:
+def _describe(file: SettingsFile, method: str, are_photos: bool) -> Iterator[str]:
     from pipelines.cli.pretrain_notices import unread_edits
     from pipelines.models.frameworks import libraries_with
 
@@ -166,7 +164,7 @@ def _describe(file: "SettingsFile", method: str, are_photos: bool) -> Iterator[s
         yield f"No job of this run reads {', '.join(keys)}"
 
 
-def _source_names(file: "SettingsFile") -> list[str]:
+def _source_names(file: SettingsFile) -> list[str]:
     from pipelines.data.folder_adapter import SPLIT
     from pipelines.settings.datasets import parse_entry
 
@@ -174,14 +172,12 @@ def _source_names(file: "SettingsFile") -> list[str]:
     return [entry._replace(split=entry.split or SPLIT).part() for entry in entries]
 
 
-def _make(files: Sequence[Path], file: "SettingsFile", args: argparse.Namespace) -> None:
+def _make(files: Sequence[Path], file: SettingsFile, args: argparse.Namespace) -> None:
     options = [*(path.as_posix() for path in files), "--configfile", str(file.path)]
     launch.run_or_exit([*options, "--cores", str(num_processors())] if args.cores else options)
 
 
-def _usable(
-    clips: "Sequence[ProbedVideo]", frames: FramesConfig, method: str
-) -> "list[ProbedVideo]":
+def _usable(clips: Sequence[ProbedVideo], frames: FramesConfig, method: str) -> list[ProbedVideo]:
     from pipelines.costs.work import stored_frames
     from pipelines.trajectories import tracks
     from pipelines.video.segments import frames_of
@@ -200,7 +196,7 @@ def _usable(
     return usable
 
 
-def _count_labelled(file: "SettingsFile") -> int:
+def _count_labelled(file: SettingsFile) -> int:
     from pipelines.data.manifest import read_manifest
     from pipelines.data.splits import videos_in_role
 

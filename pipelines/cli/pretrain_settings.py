@@ -97,7 +97,7 @@ class SettingsFile(settings_file.SettingsFile):
         weights = [key.partition(".")[2] for key in sections if key.startswith("weights.")]
         return weights[0] if weights else "random"
 
-    def without_generated(self) -> "SettingsFile":
+    def without_generated(self) -> SettingsFile:
         """Return the settings without the generated presets NAME_fitted and NAME_few_videos.
 
         Raises a ConfigError if the user has added a key to one of these presets.
@@ -131,7 +131,7 @@ class SettingsFile(settings_file.SettingsFile):
             self.save()
         try:
             yield
-        except (PipelineError, SystemExit):
+        except PipelineError, SystemExit:
             if former is None:
                 new_file(self.name, self.values["datasets"][self.name]).save()
             else:

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from pipelines.labs.inference.probe_features import ProbeEvaluation
 
 
-def summarise_probe(evaluation: "ProbeEvaluation") -> Iterator[str]:
+def summarise_probe(evaluation: ProbeEvaluation) -> Iterator[str]:
     import pandas as pd
 
     scores, predictions = 100 * evaluation.scores, evaluation.predictions
@@ -20,13 +20,13 @@ def summarise_probe(evaluation: "ProbeEvaluation") -> Iterator[str]:
     tested = f"{plural(len(clips), 'test clip')} of {plural(num_groups, 'group')}"
     yield f"Linear probe on {tested} ({splits}):"
     rows = [("features", "top-1 in % (95 % interval)", f"gain of {scores.index[0]} in points")]
-    for name, (accuracy, low, high, *gain) in zip(scores.index, scores.to_numpy(), strict=True):
+    for name, accuracy, low, high, *gain in scores.itertuples():
         gain_text = "" if pd.isna(gain[0]) else _with_interval(*gain)
         rows.append((name, _with_interval(accuracy, low, high), gain_text))
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
         cells = row if len(scores) > 1 else row[:2]
-        yield "  " + "  ".join(map(str.ljust, cells, widths)).rstrip()
+        yield "  " + "  ".join(map(str.ljust, cells, widths, strict=False)).rstrip()
     if evaluation.skipped:
         yield f"Unreadable, and left out: {len(evaluation.skipped)}"
     if evaluation.num_pretrained_on:

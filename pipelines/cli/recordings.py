@@ -23,7 +23,7 @@ from pipelines.labs.inference.paths import check_model
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS, ZEROS
 
 
-def add_commands(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
+def add_commands(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     find = commands.add_parser("find", help="detect events in recordings")
     find.set_defaults(command=_find)
     find.add_argument("model", metavar="MODEL", help="model folder")
@@ -336,4 +336,6 @@ def _compare(args: argparse.Namespace) -> None:
 def _print_table(rows: Sequence[Sequence[str]]) -> None:
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for label, *cells in rows:
-        print_line("  ".join([label.ljust(widths[0]), *map(str.rjust, cells, widths[1:])]))
+        print_line(
+            "  ".join([label.ljust(widths[0]), *map(str.rjust, cells, widths[1:], strict=False)])
+        )

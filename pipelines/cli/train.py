@@ -37,7 +37,7 @@ class _TrainFile(SettingsFile):
         return HEADER.format(name=self.name)
 
 
-def add_command(commands: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
+def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     parser = commands.add_parser("train", help="train a model on your clips or recordings")
     parser.set_defaults(command=_train)
     parser.add_argument(
@@ -108,7 +108,7 @@ def train(
     tiers: str | Sequence[str] = (),
     independent: str = "",
     folds: str = "",
-) -> "Model":
+) -> Model:
     """Train a model on a folder of videos, evaluate it, and load it.
 
     Writes the configuration `NAME.yaml`, the report `results/NAME.html` and the model
@@ -150,7 +150,7 @@ def train(
     return load_model(f"results/{name}_model")
 
 
-def read_dataset_options(folder: Path, tiers: Sequence[str] = (), table: str = "") -> "CsvOptions":
+def read_dataset_options(folder: Path, tiers: Sequence[str] = (), table: str = "") -> CsvOptions:
     """Return a folder's saved dataset options, with `tiers` and `table` as overrides."""
     root, _, dataset = configured_folders(folder)
     # `folder` is the unlabelled folder of a saved dataset, whose options don't apply to it.
@@ -163,7 +163,7 @@ def read_dataset_options(folder: Path, tiers: Sequence[str] = (), table: str = "
     return _convert_options(dataset, root)
 
 
-def _convert_options(dataset: Section, root: Path) -> "CsvOptions":
+def _convert_options(dataset: Section, root: Path) -> CsvOptions:
     from pipelines.settings.checks import converted
     from pipelines.settings.datasets import CsvOptions
 
@@ -188,7 +188,7 @@ def configured_folders(folder: Path) -> tuple[Path, Path | None, Section]:
             )
             if any(map(folder.samefile, (clips, *pool))):
                 return clips, next(iter(pool), None), datasets[path.stem]
-        except (OSError, KeyError, TypeError, ValueError, AttributeError, yaml.YAMLError):
+        except OSError, KeyError, TypeError, ValueError, AttributeError, yaml.YAMLError:
             # Skip YAML files that are not `motion train` configurations.
             continue
     return folder, None, {}

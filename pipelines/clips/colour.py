@@ -45,7 +45,7 @@ class Colours:
     order: NDArray[np.int64]  # Order of the operations, as an index into `ORDERS`.
     is_grey: NDArray[np.bool_]  # Whether to convert the frame to greyscale.
 
-    def repeated(self, count: int) -> "Colours":
+    def repeated(self, count: int) -> Colours:
         """Repeat each clip's jitter parameters `count` times, once for each of its frames."""
         return Colours(*(np.repeat(getattr(self, item.name), count) for item in fields(self)))
 

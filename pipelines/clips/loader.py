@@ -189,7 +189,7 @@ def _next_part(parts: Iterator[Part]) -> Part | None:
     for _ in range(math.ceil(TIMEOUT_SECONDS / POLL_SECONDS)):
         try:
             return next(parts, None)
-        except (ConnectionError, EOFError):
+        except ConnectionError, EOFError:
             # A worker may have died while sending a buffer. Give PyTorch time to report its death.
             time.sleep(POLL_SECONDS)
             raise

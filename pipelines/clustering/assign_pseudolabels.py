@@ -87,7 +87,11 @@ class PseudoLabels:
         self.video_ids = tuple(map(str, names))
         stops = np.append(starts, len(table))[1:]
         self._rows = dict(
-            zip(self.video_ids, map(slice, starts.tolist(), stops.tolist()), strict=True)
+            zip(
+                self.video_ids,
+                map(slice, starts.tolist(), stops.tolist(), strict=True),
+                strict=True,
+            )
         )
 
     def units(self, video_id: str) -> tuple[IntArray, IntArray, IntArray]:

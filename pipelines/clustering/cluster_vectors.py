@@ -66,7 +66,7 @@ ASSIGNMENT_SCHEMA, VECTOR_DIAGNOSTICS_SCHEMA = schema_of(Assignment), schema_of(
 
 
 def write_vector_clusters(
-    args: "ClusterVectors", runs: Sequence[Clustering], num_videos: int
+    args: ClusterVectors, runs: Sequence[Clustering], num_videos: int
 ) -> None:
     config = args.clustering
     datasets = {

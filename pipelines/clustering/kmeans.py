@@ -14,7 +14,7 @@ import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
-from typing import Any
+from typing import Any, SupportsFloat
 
 import numpy as np
 import pandas as pd
@@ -153,7 +153,7 @@ def describe_clusters(
         **columns,
         "mean_distance": total_distance / np.where(size, size, np.nan),
     }
-    totals = {
+    summary: dict[str, SupportsFloat] = {
         "num_empty": (size == 0).sum(),
         "inertia": np.square(distances, dtype=np.float64).sum(),
         "entropy_bits": entropy(size, base=2),  # At most log2(K), for K equal clusters.
@@ -162,7 +162,7 @@ def describe_clusters(
         "max_size": size.max(),
         **totals,
     }
-    rows = [(WHOLE, name, float(value)) for name, value in totals.items()]
+    rows = [(WHOLE, name, float(value)) for name, value in summary.items()]
     for name, values in columns.items():
         rows += [(cluster, name, float(value)) for cluster, value in enumerate(values)]
     return pd.DataFrame(rows, columns=["cluster", "measure", "value"])

@@ -124,7 +124,7 @@ class Total(NamedTuple):
     unmeasured: tuple[str, ...]  # Rules without a measured throughput on any device.
 
     @classmethod
-    def of(cls, table: pd.DataFrame) -> "Total":
+    def of(cls, table: pd.DataFrame) -> Total:
         on_core = table[table["gpu_hours"].isna()]
         unmeasured = on_core[on_core["cpu_hours"].isna() & on_core["amount"].notna()]
         return cls(

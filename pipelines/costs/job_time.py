@@ -17,7 +17,7 @@ class JobTime(NamedTuple):
     compute_hours: float = 0.0  # Compute time on one GPU or core.
     loading_hours: float = 0.0  # Data loading time on one core.
 
-    def plus(self, compute_hours: float, loading_hours: float) -> "JobTime":
+    def plus(self, compute_hours: float, loading_hours: float) -> JobTime:
         return self._replace(
             compute_hours=self.compute_hours + compute_hours,
             loading_hours=self.loading_hours + loading_hours,

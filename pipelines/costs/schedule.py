@@ -39,7 +39,7 @@ def makespan(jobs: Mapping[Job, Demand], seconds: Mapping[Job, float], limits: R
     while graph.is_active():
         for job in graph.get_ready():
             # Snakemake caps a job's requested resources at what the machine offers.
-            needs = Resources(*map(min, jobs[job].needs, limits))
+            needs = Resources(*map(min, jobs[job].needs, limits, strict=True))
             ready[-jobs[job].priority, needs].append(job)
         for (_, needs), queue in sorted(ready.items()):
             while queue and (free >= needs).all():

@@ -152,7 +152,7 @@ def draw_trajectory(
         frequency=rng.uniform(*FREQUENCY_HZ),
         amplitude=rng.uniform(*AMPLITUDE_PX),
         phase=rng.uniform(0, 2 * np.pi),
-        direction=rng.choice([-1.0, 1.0]),
+        direction=float(rng.choice([-1.0, 1.0])),
         span=span,
     )
     start = rng.uniform(0, clip_seconds - span)

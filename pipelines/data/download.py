@@ -101,7 +101,7 @@ def _annotate_copy(source: Source, root: Path, is_dry: bool) -> bool:
             return True
     try:
         listing = adapter.list_videos(root, options)
-    except (DatasetError, FileNotFoundError):
+    except DatasetError, FileNotFoundError:
         return False
     return bool(listing.videos) and not any(problem.is_harmful for problem in listing.problems)
 

@@ -339,9 +339,9 @@ def write_video(path: Path, frames: Frames, fps: float, digest: str) -> None:
         stream = container.add_stream(
             "mjpeg", rate=Fraction(fps).limit_denominator(1001), options=options
         )
-        stream.height, stream.width = frames.shape[1:3]
-        stream.pix_fmt = "yuvj420p"
-        stream.codec_context.thread_count = 1
+        stream.cctx.height, stream.cctx.width = frames.shape[1:3]
+        stream.cctx.pix_fmt = "yuvj420p"
+        stream.cctx.thread_count = 1
         for frame in frames:
             container.mux(stream.encode(VideoFrame.from_ndarray(frame, format="rgb24")))
         container.mux(stream.encode())
@@ -355,7 +355,7 @@ def read_digest(path: Path) -> str | None:
 
 
 def _in_processes(
-    make: "partial[None]", videos: list[PlannedVideo], num_processes: int
+    make: partial[None], videos: list[PlannedVideo], num_processes: int
 ) -> Iterator[None]:
     if num_processes == 1:
         yield from map(make, videos)

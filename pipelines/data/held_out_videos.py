@@ -108,7 +108,7 @@ def with_test_footage(
 
     clips, moving = held_out_clips(labelled, split), set[str]()
 
-    def read_held_out(clip: ProbedFile) -> "Thumbnails | None":
+    def read_held_out(clip: ProbedFile) -> Thumbnails | None:
         if (thumbnails := read_clip(clip)) and not is_still(thumbnails):
             moving.add(clip.video_id)
         return thumbnails
@@ -167,7 +167,7 @@ def shown_clips(
 
 def _consecutive(
     videos: Iterable[ProbedFile], read: ReadThumbnails
-) -> Iterator[dict[str, "Thumbnails"]]:
+) -> Iterator[dict[str, Thumbnails]]:
     """Yield thumbnails by video id, grouping consecutive segments, since a clip may span them."""
     run: dict[str, Thumbnails] = {}
     position = "", 0

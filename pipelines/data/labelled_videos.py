@@ -9,8 +9,8 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.data.manifest import LABELLED_ROLES, ProbedVideo, read_manifest
-from pipelines.data.splits import AnyVideo, hold_out, videos_in_role
+from pipelines.data.manifest import LABELLED_ROLES, ProbedVideo, Video, read_manifest
+from pipelines.data.splits import hold_out, videos_in_role
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.settings.training import LabelsConfig
 
@@ -52,7 +52,9 @@ def label_subset(
     return [video_id for video_id in video_ids if video_id in selected]
 
 
-def group_subset(videos: Sequence[AnyVideo], config: LabelsConfig, seed: int) -> list[AnyVideo]:
+def group_subset[AnyVideo: Video](
+    videos: Sequence[AnyVideo], config: LabelsConfig, seed: int
+) -> list[AnyVideo]:
     """Keep the videos of at most `config.groups_per_class` groups of each class.
 
     All classes rank the groups alike, so a recording that shows several classes is labelled as a
@@ -71,7 +73,7 @@ def group_subset(videos: Sequence[AnyVideo], config: LabelsConfig, seed: int) ->
     return [video for video in videos if (video.label, video.group or video.video_id) in selected]
 
 
-def groups_by_class(videos: Iterable[AnyVideo]) -> dict[str | None, set[str]]:
+def groups_by_class(videos: Iterable[Video]) -> dict[str | None, set[str]]:
     """Return the groups of each class; a video without a group is its own group."""
     groups = defaultdict(set)
     for video in videos:
@@ -79,7 +81,7 @@ def groups_by_class(videos: Iterable[AnyVideo]) -> dict[str | None, set[str]]:
     return groups
 
 
-def within_budget(
+def within_budget[AnyVideo: Video](
     videos: Sequence[AnyVideo], split: str, config: LabelsConfig, seed: int
 ) -> list[AnyVideo]:
     """Return the training videos whose labels a run may use, for training or for validation."""

@@ -4,14 +4,11 @@ import hashlib
 import math
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
-from typing import TypeVar
 
 import numpy as np
 
 from pipelines.data.manifest import Video
 from pipelines.io.errors import DatasetError
-
-AnyVideo = TypeVar("AnyVideo", bound=Video)
 
 ClassCounts = Counter[str | None]
 
@@ -20,7 +17,7 @@ def split_names_of(videos: Sequence[Video]) -> list[str]:
     return sorted({split for video in videos for split in video.roles})
 
 
-def videos_in_role(
+def videos_in_role[AnyVideo: Video](
     videos: Sequence[AnyVideo], split: str, roles: Collection[str]
 ) -> list[AnyVideo]:
     """Return the videos that have one of the roles in a split, in their original order."""
@@ -39,7 +36,7 @@ def source_split(available: Sequence[str], split: str, named: str) -> str:
     return named or (split if split in available else available[0] if len(available) == 1 else "")
 
 
-def videos_in_share(videos: Sequence[AnyVideo], percent: int) -> list[AnyVideo]:
+def videos_in_share[AnyVideo: Video](videos: Sequence[AnyVideo], percent: int) -> list[AnyVideo]:
     """Select about `percent` % of the videos by a hash of their ids, in their original order.
 
     Used for Video LA + IDT, section 4.7 (135,000 and 185,000 of 235,000 videos). Subsets are
@@ -55,7 +52,7 @@ def percent_of(video_id: str) -> float:
     return 100 * int.from_bytes(digest[8:16], "big") / 2**64
 
 
-def hold_out(
+def hold_out[AnyVideo: Video](
     videos: Sequence[AnyVideo], fraction: float, seed: int, by_group: bool = True
 ) -> tuple[list[AnyVideo], list[AnyVideo]]:
     """Split videos into training and validation sets, stratified by class and keeping groups.

@@ -9,7 +9,7 @@ Reference: Goyal et al., "The 'something something' video database", ICCV 2017; 
 
 import re
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -19,8 +19,6 @@ from pipelines.data.manifest import video_id_of
 from pipelines.data.spellings import Spellings
 from pipelines.io.errors import DatasetError
 from pipelines.settings.datasets import Ssv2Options
-
-Content = TypeVar("Content")
 
 SPLIT = "split1"
 FOLDERS = ("labels", "annotations", "")
@@ -70,7 +68,7 @@ def list_videos(root: Path, options: Ssv2Options) -> listing.Listing:
     return files.merge([_entry(*record, classes, files) for record in records])
 
 
-def _read(path: Path, kind: type[Content]) -> Content:
+def _read[Content](path: Path, kind: type[Content]) -> Content:
     try:
         return msgspec.json.decode(path.read_bytes(), type=kind)
     except (UnicodeDecodeError, msgspec.DecodeError) as error:

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def class_margins(
-    svm: "ClassifierMixin", features: NDArray[np.floating], num_classes: int
+    svm: ClassifierMixin, features: NDArray[np.floating], num_classes: int
 ) -> NDArray[np.float64]:
     """Return decision values (V, K), with minus infinity for classes without training videos."""
     values = np.asarray(svm.decision_function(features))

@@ -35,7 +35,7 @@ def warn_of_other_clips(
     try:
         stored = load_stored_model(checkpoint, "pretrain")
         trained = stored.training_clips()
-    except (ContractError, msgspec.ValidationError):  # A plain state dict records no clips.
+    except ContractError, msgspec.ValidationError:  # A plain state dict records no clips.
         return
     differences = [
         f"{key} {getattr(clips, key)} instead of {getattr(trained, key)}"

@@ -157,7 +157,7 @@ def _try_training(
     is_cut = device().type == "cpu" and batch[modality][:, :, 0].numel() > MAX_PIXELS
     try:
         loss = _take_step(task, videos_of(batch, slice(2 if is_cut else None)), recipe, fit)
-    except (RuntimeError, AssertionError, ValueError, IndexError):
+    except RuntimeError, AssertionError, ValueError, IndexError:
         # Reducing the batch may have caused the error. Retry the whole batch as meta tensors.
         if is_cut and _runs_without_data(new_task(), batch):
             return

@@ -67,7 +67,7 @@ def draw_classes(counts: IntArray, classes: Sequence[str], title: str) -> Figure
             figure = _bars_beside_matrix(percents, numbered, [])
         else:
             figure = _bars_beside_matrix(percents, labels, names)
-        total = counts.sum()
+        total = int(counts.sum())
         accuracy = score_text(100.0 * counts.diagonal().sum() / max(1, total), 1)
         plotting.add_title(figure, f"{title}: {accuracy} % of {total} predictions correct")
     return figure

@@ -191,7 +191,7 @@ def _grid_row(saliency: Saliency) -> plotting.GridRow:
     overlays = [
         None
         if heat is None
-        else plotting.overlay_heat_map(saliency.image, heat / max(heat.max(), 1e-12))
+        else plotting.overlay_heat_map(saliency.image, heat / np.maximum(heat.max(), 1e-12))
         for heat in maps
     ]
     correlations = [

@@ -93,7 +93,7 @@ def _draw(
     """Draw one panel; `backbones` maps table rows without pretraining to their architecture."""
     for number, (title, x_by_row) in enumerate(definition.curves.items()):
         name = as_built(title, backbones.get(min(x_by_row, default=""), ""))
-        style = plotting.series_style(number) | {"markersize": 5, "linewidth": 1}
+        style = {**plotting.series_style(number), "markersize": 5, "linewidth": 1}
         ordered = points.assign(x=points.index.map(x_by_row)).dropna(subset="x").sort_values("x")
         measured, published = (ordered.dropna(subset=kind) for kind in ("mean", "published"))
         if len(measured):
@@ -101,7 +101,7 @@ def _draw(
             # The legend shows the line alone, since an error bar would hide its marker's shape.
             axes.errorbar(x, mean, spread, capsize=2, **style).lines[0].set_label(name)
         if len(published):
-            hollow = style | {"markerfacecolor": "white", "linestyle": ":"}
+            hollow = {**style, "markerfacecolor": "white", "linestyle": ":"}
             axes.plot(published["x"], published["published"], label=f"{title}, published", **hollow)
     for number, (title, row) in enumerate(definition.levels.items()):
         name = as_built(title, backbones.get(row, ""))

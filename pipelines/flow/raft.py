@@ -227,7 +227,7 @@ class RaftFlow:
             images = 2 * (images / 255) - 1
             padding = padding_of(images.shape[-2], images.shape[-1])
             images = functional.pad(images, padding, mode="replicate")
-            return list(map(_Encoded, images, self._network.module.fnet(images)))
+            return list(map(_Encoded, images, self._network.module.fnet(images), strict=True))
 
     def _flows(
         self, pairs: Sequence[tuple[_Encoded, _Encoded]], size: tuple[int, int]

@@ -2,12 +2,9 @@
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cache
-from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
-
-Item = TypeVar("Item")
 
 FloatArray = NDArray[np.float32]
 DoubleArray = NDArray[np.float64]
@@ -17,7 +14,7 @@ GrayArray = NDArray[np.uint8]
 Arrays = Mapping[str, NDArray[np.generic]]
 
 
-def below(start: str, arrays: Mapping[str, Item]) -> dict[str, Item]:
+def below[Item](start: str, arrays: Mapping[str, Item]) -> dict[str, Item]:
     """Select the entries whose names start with a prefix, and strip the prefix."""
     return {name[len(start) :]: array for name, array in arrays.items() if name.startswith(start)}
 

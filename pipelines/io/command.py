@@ -9,7 +9,7 @@ import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Annotated, Any, TypeVar, get_args
+from typing import Annotated, Any, get_args
 
 import msgspec
 
@@ -86,10 +86,7 @@ def _is_input(kind: Any) -> bool:  # noqa: ANN401 - any annotation
     return kind != Output and Path in (kind, *get_args(kind))
 
 
-A = TypeVar("A", bound=Arguments)
-
-
-def read_arguments(kind: type[A], given: Sequence[str]) -> A:
+def read_arguments[A: Arguments](kind: type[A], given: Sequence[str]) -> A:
     """Parse a command line consisting of a settings file, options, or both."""
     wants_help = not {"-h", "--help"}.isdisjoint(given)
     options = vars(_parser(kind, field_comments(kind) if wants_help else {}).parse_args(given))
@@ -114,7 +111,7 @@ def read_arguments(kind: type[A], given: Sequence[str]) -> A:
     return arguments
 
 
-def filled(kind: type[A], values: Mapping[str, Any]) -> A:
+def filled[A: Arguments](kind: type[A], values: Mapping[str, Any]) -> A:
     """Convert JSON values to a structure, parsing numbers and paths from strings."""
     try:
         return msgspec.convert(values, kind, strict=False, dec_hook=_path)

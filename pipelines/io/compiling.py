@@ -5,13 +5,11 @@ import logging
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from numba import njit
 from numba.core.compiler import Compiler
 from numba.core.runtime.nrt import rtsys
-
-Function = TypeVar("Function", bound=Callable[..., object])
 
 log = logging.getLogger(__name__)
 
@@ -21,7 +19,7 @@ _SHARED = hashlib.sha256(
 ).digest()
 
 
-def compiled(**options: Any) -> Callable[[Function], Function]:  # noqa: ANN401 - numba's own
+def compiled[F: Callable[..., object]](**options: Any) -> Callable[[F], F]:  # noqa: ANN401
     """Decorate a function with `numba.njit(cache=True, **options)`.
 
     The cache is in NUMBA_CACHE_DIR, else next to the source file, else in the user's cache folder.
@@ -29,13 +27,13 @@ def compiled(**options: Any) -> Callable[[Function], Function]:  # noqa: ANN401 
     function must not use constants or compiled functions from other modules.
     """
 
-    def decorate(function: Function) -> Function:
+    def decorate(function: F) -> F:
         try:
             dispatcher = njit(cache=True, **options)(function)
             # This uses numba's private API. If that changes, the default cache still works.
             with suppress(AttributeError):
                 _adapt_cache(dispatcher._cache)
-            return cast(Function, dispatcher)
+            return cast(F, dispatcher)
         except RuntimeError as error:
             # No cache location is writable.
             log.warning(
@@ -43,7 +41,7 @@ def compiled(**options: Any) -> Callable[[Function], Function]:  # noqa: ANN401 
                 "a writable folder",
                 error,
             )
-            return cast(Function, njit(**options)(function))
+            return cast(F, njit(**options)(function))
 
     return decorate
 
@@ -93,4 +91,7 @@ compiled_loops = compiled(**_LOOPS)
 # Options for kernels that only compiled code calls. Such kernels need no Python wrapper, so they
 # compile faster, and they are cached with their caller.
 _INNER: dict[str, Any] = _LOOPS | {"no_cpython_wrapper": True}
-inner_loops = cast(Callable[[Function], Function], njit(**_INNER))
+
+
+def inner_loops[F: Callable[..., object]](function: F) -> F:
+    return cast(F, njit(**_INNER)(function))

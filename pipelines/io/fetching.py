@@ -43,7 +43,7 @@ def remote_size(url: str, checksum: str = "") -> int | None:
     try:
         try:
             response = _open(urllib.request.Request(url, method="HEAD"), has_sha256)
-        except (DownloadError, _ConnectionFailedError):
+        except DownloadError, _ConnectionFailedError:
             # Some servers refuse HEAD requests only.
             response = _open(urllib.request.Request(url), has_sha256)
     except _ConnectionFailedError as error:

@@ -208,4 +208,4 @@ def read_video_rows(source: h5py.File, offsets_name: str = "offsets") -> dict[st
     offsets = source[offsets_name][:].tolist()
     if len(offsets) != len(video_ids) + 1 or sorted(offsets) != offsets:
         raise OSError(f"{len(video_ids)} videos, {len(offsets)} offsets")
-    return dict(zip(video_ids, map(slice, offsets, offsets[1:]), strict=False))
+    return dict(zip(video_ids, map(slice, offsets, offsets[1:], strict=False), strict=False))

@@ -130,8 +130,8 @@ def _transcode_webp(path: Path) -> io.BytesIO:
                     "too-large", f"{path}: more than {MAX_ANIMATION_PIXELS} px"
                 )
             stream = container.add_stream("ffv1", rate=25)
-            stream.width, stream.height, stream.pix_fmt = *animation.size, "bgr0"
-            stream.codec_context.time_base = stream.time_base = _MILLISECOND
+            stream.cctx.width, stream.cctx.height, stream.cctx.pix_fmt = *animation.size, "bgr0"
+            stream.cctx.time_base = stream.time_base = _MILLISECOND
             now = 0
             for number in range(getattr(animation, "n_frames", 1)):
                 animation.seek(number)

@@ -5,7 +5,7 @@ import json
 from collections.abc import Iterable, Mapping
 from operator import attrgetter
 from pathlib import Path
-from typing import Annotated, Any, TypeVar, get_type_hints
+from typing import Annotated, Any, get_type_hints
 
 import msgspec
 import pandas as pd
@@ -17,7 +17,6 @@ from pipelines.io.errors import ContractError, reading_artifact, remedy
 from pipelines.upgrade.formats import check_format
 from pipelines.upgrade.shards import TABLE_FORMAT
 
-Row = TypeVar("Row")
 Schema = pa.Schema
 
 # By default, `int` columns are int32 and `float` columns float64.
@@ -53,7 +52,9 @@ def write_table(
     _write(path, table, stamp)
 
 
-def write_rows(path: Path, rows: Iterable[Row], kind: type[Row], stamp: Mapping[str, str]) -> None:
+def write_rows[Row](
+    path: Path, rows: Iterable[Row], kind: type[Row], stamp: Mapping[str, str]
+) -> None:
     rows, schema = list(rows), schema_of(kind)
     columns = [pa.array([*map(attrgetter(field.name), rows)], field.type) for field in schema]
     _write(path, pa.Table.from_arrays(columns, schema=schema), stamp)
@@ -76,7 +77,7 @@ def read_table(path: Path, schema: pa.Schema, rule: str) -> pd.DataFrame:
         return _read(path, schema, rule).to_pandas()
 
 
-def read_rows(path: Path, kind: type[Row], rule: str) -> list[Row]:
+def read_rows[Row](path: Path, kind: type[Row], rule: str) -> list[Row]:
     with reading_artifact(path, rule, OSError, ValueError, pa.ArrowException):
         values = [_values(column) for column in _read(path, schema_of(kind), rule).columns]
     return [kind(*row) for row in zip(*values, strict=True)]
@@ -111,7 +112,7 @@ def read_columns(path: Path) -> list[str]:
     """Return the names of a table's columns; [] for a file that is not Parquet."""
     try:
         return list(pq.read_schema(path).names)
-    except (ValueError, pa.ArrowException):
+    except ValueError, pa.ArrowException:
         return []
 
 

@@ -7,13 +7,11 @@ import sys
 import time
 from collections.abc import Iterable, Iterator, Sized
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, TaskID, TextColumn, TimeRemainingColumn
 from rich.progress import Progress as Bar
-
-Item = TypeVar("Item")
 
 LOG_SECONDS = 30.0
 REPORT_SECONDS = 5.0
@@ -70,7 +68,7 @@ class Progress:
         self._started = self._reported = 0.0
         self._first_done: tuple[float, int] | None = None  # (time, count) at the first update
 
-    def __enter__(self) -> "Progress":
+    def __enter__(self) -> Progress:
         self._started = self._reported = time.monotonic()
         if self._is_shown and sys.stderr.isatty():
             rate = TextColumn("{task.fields[rate]}")
@@ -126,7 +124,7 @@ class Progress:
         return f"{self._per_second(now):.1f} {self.unit}/s"
 
 
-def reported(files: Iterable[Item], label: str) -> Iterator[Item]:
+def reported[Item](files: Iterable[Item], label: str) -> Iterator[Item]:
     """Yield files during planning, and log their count if that takes long."""
     total = f" of {len(files):,}" if isinstance(files, Sized) else ""
     pause, last = REPORT_SECONDS, time.monotonic()
@@ -138,7 +136,9 @@ def reported(files: Iterable[Item], label: str) -> Iterator[Item]:
             pause, last = min(2 * pause, LOG_SECONDS), now
 
 
-def counted(items: Iterable[Item], total: int, label: str, unit: str = "videos") -> Iterator[Item]:
+def counted[Item](
+    items: Iterable[Item], total: int, label: str, unit: str = "videos"
+) -> Iterator[Item]:
     """Yield items, counting each as finished when the next is requested."""
     with Progress(label, total, unit) as progress:
         for item in items:

@@ -52,7 +52,7 @@ def serving(environment: Mapping[str, str]) -> Iterator[None]:
         SOCKET.unlink(missing_ok=True)
 
 
-def _start(environment: Mapping[str, str]) -> "subprocess.Popen[bytes] | None":
+def _start(environment: Mapping[str, str]) -> subprocess.Popen[bytes] | None:
     with socket.socket(socket.AF_UNIX) as listener:
         try:
             SOCKET.unlink(missing_ok=True)

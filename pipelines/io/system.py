@@ -19,7 +19,7 @@ from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
-from typing import IO, Any, NoReturn, TypeVar
+from typing import IO, Any, NoReturn
 
 if sys.platform == "win32":
     import winreg
@@ -29,7 +29,6 @@ else:
 
 IS_WINDOWS = sys.platform == "win32"
 _POLL_SECONDS = 0.05
-Result = TypeVar("Result")
 
 # File locks. A lock is released when its file is closed or its process ends, also after `kill -9`.
 
@@ -95,7 +94,7 @@ def _exit_after(process_id: int) -> None:
         poll.poll()
     except ProcessLookupError:
         pass
-    except (AttributeError, OSError):
+    except AttributeError, OSError:
         # No pidfd: Linux before 5.3, another system, conda's Python, or a strict container.
         import psutil
 
@@ -146,7 +145,7 @@ def stop_at_once_on_interrupt() -> None:
         signal.signal(signal.SIGINT, signal.SIG_DFL)
 
 
-def interruptible(future: Future[Result]) -> Future[Result]:
+def interruptible[Result](future: Future[Result]) -> Future[Result]:
     """Wait for a future on Windows in short steps, between which Ctrl-C is handled."""
     while IS_WINDOWS and not future.done():
         futures.wait([future], timeout=_POLL_SECONDS)
@@ -279,7 +278,7 @@ def has_display() -> bool:
 def print_any_text() -> None:
     """Make stdout accept undecodable file names, and characters that its code page lacks."""
 
-    def replace(error: UnicodeError) -> tuple[str | bytes, int]:
+    def replace(error: Any) -> tuple[str | bytes, int]:  # noqa: ANN401 - a UnicodeEncodeError
         try:
             return codecs.lookup_error("surrogateescape")(error)
         except UnicodeError:

@@ -7,12 +7,8 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import cache
-from typing import TypeVar
 
 from pipelines.io.cpu_quota import cpu_quota
-
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
 # Environment variable that passes the limit of `--cores` to worker processes and jobs.
 CORE_LIMIT = "PIPELINE_CORE_LIMIT"
@@ -41,7 +37,7 @@ def num_processors() -> int:
     return min(available, cpu_quota(), int(os.environ.get(CORE_LIMIT, available)))
 
 
-def on_a_core(function: Callable[..., Result], *arguments: object) -> Result:
+def on_a_core[Result](function: Callable[..., Result], *arguments: object) -> Result:
     """Call a function, first waiting for a free core if `--cores` sets a limit.
 
     Thread pools that work at the same time share the limit this way, first come, first served.
@@ -60,7 +56,7 @@ def _is_on_a_core() -> bool:
     return threading.current_thread().name.startswith(_CORE_THREAD)
 
 
-def in_chunks(items: Iterable[Item], size: int, num_shared: int = 0) -> Iterator[list[Item]]:
+def in_chunks[Item](items: Iterable[Item], size: int, num_shared: int = 0) -> Iterator[list[Item]]:
     """Yield chunks of `size` new items, each overlapping the previous one by `num_shared`.
 
     If `items` raises, the items before the error are yielded first.
@@ -83,7 +79,7 @@ def in_chunks(items: Iterable[Item], size: int, num_shared: int = 0) -> Iterator
         yield chunk
 
 
-def in_order(
+def in_order[Item, Result](
     function: Callable[[Item], Result],
     items: Iterable[Item],
     num_threads: int,
@@ -116,6 +112,6 @@ def in_order(
         pool.shutdown(wait=not is_interrupted, cancel_futures=True)
 
 
-def _results(pending: deque[Future[Result]]) -> Iterator[Result]:
+def _results[Result](pending: deque[Future[Result]]) -> Iterator[Result]:
     while pending:
         yield pending.popleft().result()

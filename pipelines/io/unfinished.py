@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 import msgspec
 import numpy as np
@@ -20,10 +20,7 @@ from pipelines.io.system import lock
 log = logging.getLogger("pipelines")
 
 
-Result = TypeVar("Result", bound=Any)  # a result record with a `video` field (its path)
-
-
-class Unfinished(Generic[Result]):
+class Unfinished[Result: Any]:
     """A journal file next to the output `out`, deleted on success.
 
     The first line records the settings that the results depend on, and each further line one

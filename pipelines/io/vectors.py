@@ -24,8 +24,8 @@ _intrinsic: Any = extending.intrinsic
 _Index = Any  # array index: column or (row, column), each an int or a `Value`
 
 
-def _operator(name: str) -> Callable[["Value", "Value | float"], "Value"]:
-    def apply(self: "Value", other: "Value | float") -> "Value":
+def _operator(name: str) -> Callable[[Value, Value | float], Value]:
+    def apply(self: Value, other: Value | float) -> Value:
         build = getattr(self.builder, f"f{name}" if self.is_float else name)
         return Value(self.builder, build(self.llvm, self.like(other).llvm))
 
@@ -39,7 +39,7 @@ class Value:
         self.builder, self.llvm = builder, llvm
         self.is_float = getattr(llvm.type, "element", None) == ir.FloatType()
 
-    def like(self, other: "Value | float") -> "Value":
+    def like(self, other: Value | float) -> Value:
         """Convert a Python number to a constant of this value's type."""
         if isinstance(other, Value):
             return other
@@ -52,29 +52,29 @@ class Value:
     __truediv__ = _operator("div")
     __xor__, __and__, __rshift__ = _operator("xor"), _operator("and_"), _operator("ashr")
 
-    def __rsub__(self, other: float) -> "Value":
+    def __rsub__(self, other: float) -> Value:
         return self.like(other) - self
 
-    def __rtruediv__(self, other: float) -> "Value":
+    def __rtruediv__(self, other: float) -> Value:
         return self.like(other) / self
 
-    def _choose(self, sign: str, other: "Value") -> "Value":
+    def _choose(self, sign: str, other: Value) -> Value:
         compare = self.builder.fcmp_ordered if self.is_float else self.builder.icmp_signed
         selected = self.builder.select(compare(sign, self.llvm, other.llvm), self.llvm, other.llvm)
         return Value(self.builder, selected)
 
-    def choose(self, yes: "Value", no: "Value") -> "Value":
+    def choose(self, yes: Value, no: Value) -> Value:
         """Select `yes` if this scalar is non-negative, else `no`."""
         condition = self.builder.icmp_signed(">=", self.llvm, self.like(0).llvm)
         return Value(self.builder, self.builder.select(condition, yes.llvm, no.llvm))
 
-    def min(self, other: "Value") -> "Value":
+    def min(self, other: Value) -> Value:
         return self._choose("<", other)
 
-    def max(self, other: "Value") -> "Value":
+    def max(self, other: Value) -> Value:
         return self._choose(">", other)
 
-    def call(self, name: str, *operands: "Value | float") -> "Value":
+    def call(self, name: str, *operands: Value | float) -> Value:
         """Call a floating-point LLVM intrinsic: sqrt, floor or fma."""
         kind, arguments = self.llvm.type, [self, *map(self.like, operands)]
         function = cgutils.get_or_insert_function(
@@ -86,17 +86,17 @@ class Value:
             self.builder, self.builder.call(function, [argument.llvm for argument in arguments])
         )
 
-    def pick(self, other: "Value", *lanes: int) -> "Value":
+    def pick(self, other: Value, *lanes: int) -> Value:
         """Shuffle lanes from two vectors; `other`'s lane indices follow this one's."""
         order = ir.Constant(ir.VectorType(ir.IntType(32), len(lanes)), lanes)
         return Value(self.builder, self.builder.shuffle_vector(self.llvm, other.llvm, order))
 
-    def number(self, lane: int) -> "Value":
+    def number(self, lane: int) -> Value:
         """Extract one int32 lane as int64."""
         number = self.builder.extract_element(self.llvm, ir.IntType(32)(lane))
         return Value(self.builder, self.builder.sext(number, ir.IntType(64)))
 
-    def as_int(self) -> "Value":
+    def as_int(self) -> Value:
         kind = ir.VectorType(ir.IntType(32), self.llvm.type.count)
         return Value(self.builder, self.builder.fptosi(self.llvm, kind))
 

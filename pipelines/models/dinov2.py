@@ -48,7 +48,7 @@ class Dinov2:
         session = self._session((images.shape[1], images.shape[2]))
         return np.stack([session.run(None, {INPUT: image})[0] for image in images])
 
-    def _session(self, size: tuple[int, int]) -> "InferenceSession":
+    def _session(self, size: tuple[int, int]) -> InferenceSession:
         with self._lock:
             if size not in self._sessions:
                 if provider() != CPU and precision_of(self._weights) == "int8":

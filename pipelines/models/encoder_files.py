@@ -39,7 +39,7 @@ class EncoderInput(NamedTuple):
     encoder_px: int | None = None
 
     @classmethod
-    def of(cls, settings: Mapping[str, Any]) -> "EncoderInput":
+    def of(cls, settings: Mapping[str, Any]) -> EncoderInput:
         return cls(*map(settings.get, cls._fields))
 
     def settings(self) -> dict[str, int]:

@@ -64,7 +64,7 @@ class Classifier(nn.Module):
         """Return logits, (N, C, T, H, W) -> (N, num_classes)."""
         return self.classify(self.features(clips))
 
-    def train(self, mode: bool = True) -> "Classifier":
+    def train(self, mode: bool = True) -> Classifier:
         """Set the training mode; frozen stages stay in evaluation mode.
 
         The papers do not specify BatchNorm in frozen stages. We freeze its running statistics too,

@@ -52,7 +52,7 @@ class ImageNetwork(nn.Module):
         """Return whether images of this size give feature maps (N, C, S, S)."""
         try:
             shape = self.feature_maps(torch.zeros(1, 3, side_px, side_px)).shape
-        except (AssertionError, RuntimeError):  # Transformers take one size only.
+        except AssertionError, RuntimeError:  # Transformers take one size only.
             return False
         return len(shape) == 4 and shape[2] == shape[3]
 

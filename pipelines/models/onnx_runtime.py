@@ -51,7 +51,7 @@ def provider() -> str:
     )
 
 
-def open_session(graph: bytes, weights: Mapping[str, "NDArray[Any]"]) -> "InferenceSession":
+def open_session(graph: bytes, weights: Mapping[str, NDArray[Any]]) -> InferenceSession:
     """Open an ONNX model with external initialisers. It computes in the thread that calls it."""
     onnxruntime, name = import_onnxruntime(), provider()
     # Preload pip's CUDA libraries, which are on no search path, if onnxruntime supports that.

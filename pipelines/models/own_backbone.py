@@ -75,7 +75,7 @@ class OwnBackbone(Backbone):
         else:
             super().__setattr__(name, value)
 
-    def train(self, mode: bool = True) -> "OwnBackbone":
+    def train(self, mode: bool = True) -> OwnBackbone:
         super().train(mode)
         for name in self._frozen_layers:
             layer = self.network.get_submodule(name)

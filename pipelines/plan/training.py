@@ -92,7 +92,8 @@ def distill_motion(plan: Plan, preset: str, teacher: str, source: str) -> Stage:
 def train_supervised(plan: Plan, preset: str, source: str, seed: int) -> Stage:
     clips = "training.supervised.clips"
     datasets = plan.datasets.in_source(source)
-    settings = plan.training(preset, "training.supervised", "appearance", clips) | {"seed": seed}
+    settings = plan.training(preset, "training.supervised", "appearance", clips)
+    settings["seed"] = seed
     del settings["recipe"]["true_motions"]
     if synthetic := [name for name in datasets if uses_true_motions(plan, preset, name)]:
         settings["synthetic"] = {

@@ -47,7 +47,7 @@ class OwnTask(Task):
             kind = type(self.objective).__name__
             raise code_loading.error_at(builder, f"expected an nn.Module, found {kind}")
 
-    def train(self, mode: bool = True) -> "OwnTask":
+    def train(self, mode: bool = True) -> OwnTask:
         """Set train/eval mode, except for layers that the objective has put in evaluation mode.
 
         PyTorch Lightning does the same (Lightning-AI/pytorch-lightning#18951).

@@ -37,7 +37,7 @@ def offline_overrides(settings: Section, target: str, where: str) -> Section:
     return {"presets": {preset: {"looks": ""} for preset in presets}} if presets else {}
 
 
-def offline_entries(overrides: "Overrides", args: argparse.Namespace) -> list[str]:
+def offline_entries(overrides: Overrides, args: argparse.Namespace) -> list[str]:
     """Return `offline_overrides` as arguments of --config, for the files in Snakemake's `args`."""
     matches = (_TARGET.match(Path(path).as_posix()) for path in args.targets or ())
     targets = {match[1] for match in matches if match}

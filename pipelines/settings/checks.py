@@ -6,13 +6,11 @@ Each error names the key, the invalid value and the allowed values.
 import types
 import typing
 from collections.abc import Iterator
-from typing import Annotated, Any, Literal, TypeVar, get_args, get_origin
+from typing import Annotated, Any, Literal, get_args, get_origin
 
 import msgspec
 
 from pipelines.io.errors import ConfigError, did_you_mean, not_among
-
-T = TypeVar("T")
 
 MAX_REPORTED = 5
 UNIONS = (types.UnionType, typing.Union)
@@ -33,7 +31,7 @@ PATTERNS = {
 LIMITS = {"ge": "of at least", "gt": "above", "le": "of at most", "lt": "below"}
 
 
-def converted(value: Any, kind: type[T], key_path: str, file: str = "config") -> T:  # noqa: ANN401
+def converted[T](value: Any, kind: type[T], key_path: str, file: str = "config") -> T:  # noqa: ANN401
     """Convert a value to `kind`, parsing numbers from strings.
 
     The command line passes every value as a string, and YAML reads 1e-3 as one. `key_path` is the

@@ -203,7 +203,7 @@ class ScheduleConfig(Config):
                 f"{list(self.drops)}; set drops or choose another decay"
             )
 
-    def list_inherited_epochs(self, built_in: "ScheduleConfig") -> list[str]:
+    def list_inherited_epochs(self, built_in: ScheduleConfig) -> list[str]:
         """Return the keys that still have a built-in value in epochs, though the unit is steps."""
         if (built_in.unit, self.unit) != ("epochs", "steps"):
             return []

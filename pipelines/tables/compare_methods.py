@@ -46,7 +46,7 @@ class Compared(msgspec.Struct, frozen=True):
     method: str = ""  # The method's name in `compare` of the configuration.
 
 
-def clip_scores(paths: Sequence[str]) -> "pd.Series[float]":
+def clip_scores(paths: Sequence[str]) -> pd.Series[float]:
     """Return each clip's accuracy over the runs that predict it, indexed by video id."""
     predictions = pd.concat([read_predictions(Path(path)) for path in paths])
     is_correct = (predictions["label"] == predictions["predicted"]).astype(float)
@@ -83,7 +83,7 @@ def compare(methods: Sequence[MethodConfig], recordings: Mapping[str, str]) -> l
     return sorted(rows, key=lambda row: -row.top1)
 
 
-def _of_same_clips(scores: Mapping[str, "pd.Series[float]"]) -> dict[str, "pd.Series[float]"]:
+def _of_same_clips(scores: Mapping[str, pd.Series[float]]) -> dict[str, pd.Series[float]]:
     """Restrict `scores` to the clips that every method predicted; keep all if no clip is shared."""
     shared = (
         set.intersection(*(set(method_scores.index) for method_scores in scores.values()))

@@ -63,7 +63,7 @@ def measure(run: RunConfig, retrieved: str = "") -> dict[str, Any]:
     }
 
 
-def outcomes(runs: Sequence[RunConfig]) -> "pd.Series[bool]":
+def outcomes(runs: Sequence[RunConfig]) -> pd.Series[bool]:
     """Return whether each prediction is correct, sorted by (split, seed, video id)."""
     tables = [read_predictions(Path(run.predictions)).set_index("video_id") for run in runs]
     parts = [table["label"] == table["predicted"] for table in tables]

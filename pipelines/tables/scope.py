@@ -28,7 +28,7 @@ class Coverage(NamedTuple):
     num_test: int = 0
 
     @classmethod
-    def of(cls, videos: Iterable[Video], splits: Sequence[str]) -> "Coverage":
+    def of(cls, videos: Iterable[Video], splits: Sequence[str]) -> Coverage:
         labels, roles = set(), Counter[str]()
         for video in videos:
             for split in splits:

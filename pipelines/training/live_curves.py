@@ -39,7 +39,7 @@ class LiveCurves:
             shutil.rmtree(folder / TENSORBOARD, ignore_errors=True)
             self._events = SummaryWriter(str(folder / TENSORBOARD), flush_secs=10)
 
-    def __enter__(self) -> "LiveCurves":
+    def __enter__(self) -> LiveCurves:
         return self
 
     def __exit__(self, *error: object) -> None:
@@ -93,7 +93,7 @@ class LiveCurves:
             try:
                 values = {name: float(cells[name]) for name in STEP_COLUMNS if cells.get(name)}
                 number = int(cells["step"])
-            except (KeyError, ValueError):
+            except KeyError, ValueError:
                 continue
             if number < step and line.endswith("\n"):
                 valid_lines.append(_step_line(number, values))

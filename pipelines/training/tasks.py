@@ -200,7 +200,7 @@ class FrozenTeacher(nn.Module):
             )
         self.backbone = backbone.requires_grad_(requires_grad=False)
 
-    def train(self, mode: bool = True) -> "FrozenTeacher":
+    def train(self, mode: bool = True) -> FrozenTeacher:
         """Stay in evaluation mode, whatever `mode` is."""
         return super().train(False)
 

@@ -21,7 +21,7 @@ LATE_SEEKS = (
 _ARRAYS = ("names.sharpness", "exact_seeks", "tier", "shares")  # Read by `_may_be_late`.
 
 
-def find_fault(arrays: Mapping[str, "NDArray[Any]"]) -> str:
+def find_fault(arrays: Mapping[str, NDArray[Any]]) -> str:
     """Return why a model's detections are wrong, or "".
 
     Models of release 0.8 or earlier don't list their recordings, so the fault can't be recognised.
@@ -51,7 +51,7 @@ def had_late_seeks(weights: Path, tested: Path) -> bool:
     return _has_mpeg_stream(rows["path"][rows["kind"] == "true"])
 
 
-def _may_be_late(arrays: Mapping[str, "NDArray[Any]"]) -> bool:
+def _may_be_late(arrays: Mapping[str, NDArray[Any]]) -> bool:
     if "exact_seeks" in arrays or "names.sharpness" not in arrays:
         return False
     # Re-scoring matters only if a tier has several classes, and motion features have weight.

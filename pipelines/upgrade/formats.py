@@ -6,13 +6,12 @@ work on plain dictionaries and arrays, and are never edited after their release.
 """
 
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
 from pipelines.io.errors import PipelineError
 
-Content = TypeVar("Content")
 Json = dict[str, Any]
 # The exceptions that reading a damaged JSON file can raise.
 MALFORMED = (ValueError, msgspec.DecodeError)
@@ -31,7 +30,7 @@ def check_format(path: object, stored_format: int, current_format: int) -> None:
         )
 
 
-def migrate(
+def migrate[Content](
     path: object,
     content: Content,
     stored_format: int,

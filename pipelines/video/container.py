@@ -46,7 +46,7 @@ class VideoContainer(Demuxer):
     @property
     def is_divisible(self) -> bool:
         """Whether the video can be decoded in separate parts. Changing this rule reruns jobs."""
-        is_reordered = self._is_avi and self._stream.codec_context.has_b_frames
+        is_reordered = self._is_avi and self._stream.cctx.has_b_frames
         has_fields = len(self.index.numbers) > 1.25 * self.index.num_frames
         has_length = self._file.frames or (self._container.duration and not self._is_raw)
         return bool(has_length and not (is_reordered or self._has_jumps or has_fields))
@@ -116,7 +116,7 @@ class VideoContainer(Demuxer):
     def _frames_from_keyframe(self, key: int, latest: int) -> Iterator[NumberedFrame] | None:
         """Decode from keyframe `key`; return None if the first frame's number exceeds `latest`."""
         keyframe, is_stamped = self.index.keyframes[key], self.index.is_by_packet
-        is_delayed = self._stream.codec_context.reorder_depth and not self._numbers_by_time
+        is_delayed = self._stream.cctx.reorder_depth and not self._numbers_by_time
         is_at_end = len(self.index.numbers) - keyframe["packet"] <= MAX_REORDERED_FRAMES
         if is_delayed and is_at_end and not is_stamped:
             return None  # Frames that are flushed after the last packet can't be numbered.
@@ -134,7 +134,7 @@ class VideoContainer(Demuxer):
                 return self._with_repeats(chain([(number, frame)], frames))
         return None
 
-    def _seek(self, key: int) -> Iterator[tuple[int, "Packet"]]:
+    def _seek(self, key: int) -> Iterator[tuple[int, Packet]]:
         """Return the packets from a keyframe on, with their indices.
 
         FFmpeg's seeks are inexact, so aim at the previous keyframe and read on to a known packet.
@@ -153,7 +153,7 @@ class VideoContainer(Demuxer):
         return islice(enumerate(self._packets()), int(keyframe["packet"]), None)
 
     def _decode(
-        self, packets: Iterable[tuple[int, "Packet"]], number: int
+        self, packets: Iterable[tuple[int, Packet]], number: int
     ) -> Iterator[NumberedFrame]:
         """Decode (index, packet) pairs into frames, whose numbers ascend and exceed `number`."""
         for count, packet in chain(packets, [(-1, None)]):
@@ -179,8 +179,7 @@ class VideoContainer(Demuxer):
         if frame.pts is not None and index.is_by_packet and frame.pts < len(numbers):
             number = int(numbers[frame.pts])
             return min(number, count) if count >= 0 else number  # in case of a corrupt timestamp
-        if frame.pts is not None and self._numbers_by_time:
-            seconds = frame.time
+        if self._numbers_by_time and (seconds := frame.time) is not None:
             self._origin = seconds if self._origin is None else self._origin
             return index.number_at(seconds - self._origin + 1e-6)
         if index.is_by_packet or not 0 <= count < len(numbers):
@@ -188,7 +187,7 @@ class VideoContainer(Demuxer):
         if numbers[count] < 0:
             return -1
         # Without presentation times: the decoder returns frames in order, with a known delay.
-        number = max(0, int(numbers[max(0, count - self._stream.codec_context.reorder_depth)]))
+        number = max(0, int(numbers[max(0, count - self._stream.cctx.reorder_depth)]))
         self._origin = number if self._origin is None else self._origin
         return max(0, number - int(self._origin))
 

@@ -23,9 +23,9 @@ def cut_segment(root: Path, segment: ProbedFile, out: Path) -> None:
     ):
         rate = Fraction(reader.fps).limit_denominator(1001)
         stream = container.add_stream("libx264", rate, options=OPTIONS)
-        stream.pix_fmt, stream.thread_count = PIXEL_FORMAT, 1
+        stream.cctx.pix_fmt, stream.cctx.thread_count = PIXEL_FORMAT, 1
         for number, pixels in enumerate(reader):
             if not number:
-                stream.height, stream.width = pixels.shape[:2]
+                stream.cctx.height, stream.cctx.width = pixels.shape[:2]
             container.mux(stream.encode(av.VideoFrame.from_ndarray(pixels)))
         container.mux(stream.encode())

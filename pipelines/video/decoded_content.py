@@ -38,7 +38,7 @@ def _read_contents(skipped_tables: Iterable[Path]) -> dict[str, str]:
     try:
         probed = [table for skipped in skipped_tables for table in _input_tables(skipped)]
         videos = [video for table in probed for video in read_probed(table)]
-    except (FileNotFoundError, ContractError):
+    except FileNotFoundError, ContractError:
         # For example, the shards were copied without the `probe_videos` outputs.
         return {}
     return {video.video_id: f"{video.checksum} {video.fps} {video.num_frames}" for video in videos}

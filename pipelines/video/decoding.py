@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 import av
 import cv2
@@ -119,7 +119,7 @@ class VideoReader:
         self.seconds, self.number = 0.0, -1
         self._tap: tuple[Thinning, Callable[[DeferredFrame], None]] | None = None
 
-    def __enter__(self) -> "VideoReader":
+    def __enter__(self) -> VideoReader:
         return self
 
     def __exit__(self, *error: object) -> None:
@@ -177,7 +177,7 @@ class VideoReader:
         """
         self._start_seconds, self._min_frames = seconds, 0
 
-    def grey(self, size: tuple[int, int]) -> "GrayArray":
+    def grey(self, size: tuple[int, int]) -> GrayArray:
         """Return the current frame in greyscale at the given (height, width)."""
         return self._converter.picture(self._last, size, is_grey=True)
 
@@ -252,7 +252,6 @@ def open_video(path: Path, frames: FramesConfig) -> VideoReader:
 
 # Flow field of shape (2, H, W): x (rightward) and y (downward) displacement in px.
 FlowArray = NDArray[np.float32]
-Frame = TypeVar("Frame")
 
 
 class FlowStream(Protocol):
@@ -277,7 +276,7 @@ def resized(frame: FrameArray, height: int, width: int) -> FrameArray:
     return np.asarray(cv2.resize(frame, (width, height), interpolation=interpolation), np.uint8)
 
 
-def lagged(frames: Iterable[Frame], gap: int) -> Iterator[tuple[Frame, Frame]]:
+def lagged[Frame](frames: Iterable[Frame], gap: int) -> Iterator[tuple[Frame, Frame]]:
     """Yield the pairs (frame t - gap, frame t), holding gap + 1 frames in memory."""
     previous: deque[Frame] = deque(maxlen=gap)
     for frame in frames:

@@ -63,7 +63,7 @@ class Demuxer:
             if isinstance(error, UnreadableVideoError):
                 check_memory(path)
             raise
-        self.height, self.width = self._stream.height, self._stream.width
+        self.height, self.width = self._stream.cctx.height, self._stream.cctx.width
         self.pixel_aspect = float(self._stream.sample_aspect_ratio or 1)
         self.size_bytes = self._file.size_bytes
         name, flags = self._container.format.name, Flags(self._container.format.flags)
@@ -71,7 +71,7 @@ class Demuxer:
         self._is_image = name.endswith("_pipe") and not self._file.frames
         self._is_raw = bool(self._file.frames) or Flags.no_timestamps in flags
         self._has_jumps = Flags.ts_discont in flags
-        self._codec_rate = float(self._stream.codec_context.framerate or 0)
+        self._codec_rate = float(self._stream.cctx.framerate or 0)
         lacks_rate = self._file.frames or (self._is_raw and not 0 < self._codec_rate <= MAX_FPS)
         self.states_rate = self._is_image or not lacks_rate
 
@@ -111,7 +111,7 @@ class Demuxer:
             raise UnreadableVideoError("unreadable", f"{self._path} has {content}")
         best = streams.best("video")
         stream = next((candidate for candidate in candidates if candidate is best), candidates[0])
-        if stream.codec_context is None:
+        if stream.cctx is None:
             raise UnreadableVideoError(
                 "unreadable",
                 f"{self._path}: FFmpeg does not support its codec; convert it to H.264",
@@ -119,15 +119,15 @@ class Demuxer:
         # An AVI's `frames` also counts empty entries.
         is_avi = self._container.format.name == "avi"
         check_length(len(stream.index_entries) if is_avi else stream.frames, self._path)
-        if not 0 < stream.height * stream.width <= MAX_FRAME_PIXELS:
+        if not 0 < stream.cctx.height * stream.cctx.width <= MAX_FRAME_PIXELS:
             # FFmpeg reports no size for some oversized frames.
             raise UnreadableVideoError(
-                "too-large" if stream.height else "unreadable",
+                "too-large" if stream.cctx.height else "unreadable",
                 f"{self._path} has frames of more than {MAX_FRAME_PIXELS} px or of unknown size",
             )
-        stream.thread_type = "NONE"
-        stream.codec_context.thread_count = 1
-        stream.codec_context.options = {"max_pixels": str(MAX_FRAME_PIXELS)}
+        stream.cctx.thread_type = "NONE"
+        stream.cctx.thread_count = 1
+        stream.cctx.options = {"max_pixels": str(MAX_FRAME_PIXELS)}
         self._stream = stream
 
     def _rewind(self) -> None:
@@ -144,30 +144,30 @@ class Demuxer:
             return False
         return True
 
-    def _packets(self) -> Iterator["Packet"]:
+    def _packets(self) -> Iterator[Packet]:
         """Yield the non-empty packets from the current position."""
         self._is_at_start = False
         try:
             packets = (packet for packet in self._container.demux(self._stream) if packet.size)
             # Phones append auxiliary images to a photo, such as HDR gain maps.
             yield from islice(packets, 1 if self._is_image else None)
-        except (av.FFmpegError, MemoryError, IndexError):
+        except av.FFmpegError, MemoryError, IndexError:
             # Treat as end of file; the index notices truncation. PyAV raises IndexError after the
             # last packet if the audio starts late.
             check_memory(self._path)
 
-    def _decoded(self, packet: "Packet | None") -> list[av.VideoFrame] | None:
+    def _decoded(self, packet: Packet | None) -> list[av.VideoFrame] | None:
         """Return the frames that a packet completes; None if it is corrupt."""
         try:
             return self._stream.decode(packet)
-        except (av.FFmpegError, MemoryError):
+        except av.FFmpegError, MemoryError:
             check_memory(self._path)
             return None
 
     def read_index(self) -> VideoIndex:
         has_fields = self._has_separate_fields()
         self._rewind()
-        reorder_depth, time_base = self._stream.codec_context.reorder_depth, self._stream.time_base
+        reorder_depth, time_base = self._stream.cctx.reorder_depth, self._stream.time_base
         unit = (time_base.numerator, time_base.denominator) if time_base else (0, 1)
         listed = None if has_fields else self._listed_packets()
         packets, last_duration = listed or self._scan_packets()
@@ -235,7 +235,7 @@ class Demuxer:
             return None
         # An MP4's index has only decoding times. With B-frames, the presentation times can be
         # derived from them only at a constant frame rate.
-        is_reordered = self._is_mp4 and self._stream.codec_context.has_b_frames
+        is_reordered = self._is_mp4 and self._stream.cctx.has_b_frames
         if is_reordered and (np.ptp(steps) or not self._ends_evenly(packets["dts"])):
             return None
         return packets, last_duration
@@ -255,7 +255,7 @@ class Demuxer:
 
     def _lacks_composition_offsets(self, packets: np.ndarray) -> bool:
         """Return whether an MP4 stamps its B-frames in decoding order, as if copied from AVI."""
-        if not (self._is_mp4 and self._stream.codec_context.has_b_frames):
+        if not (self._is_mp4 and self._stream.cctx.has_b_frames):
             return False
         is_delayed = self._stream.start_time not in packets["dts"][packets["is_shown"]][:1]
         if is_delayed or (np.diff(packets["pts"]) < 0).any():
@@ -295,7 +295,7 @@ class Demuxer:
 
     def _has_separate_fields(self) -> bool:
         """Return whether each interlaced field has a separate packet, as with camcorders."""
-        codec = self._stream.codec_context
+        codec = self._stream.cctx
         if codec.name != "h264" or codec.field_order == PROGRESSIVE:
             return False
         num_packets, frames = self._decode_start()
@@ -347,7 +347,7 @@ class Demuxer:
                 if packet.pts is not None and packet.stream_index in indices:
                     unit, end = float(packet.time_base), packet.pts + (packet.duration or 0)
                     first, last = min(first, packet.pts * unit), max(last, end * unit)
-        except (av.FFmpegError, IndexError):
+        except av.FFmpegError, IndexError:
             check_memory(self._path)
         return last - first
 

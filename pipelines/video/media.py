@@ -44,7 +44,7 @@ def has_video_stream(path: Path) -> bool:
         with closing(MediaFile(path)) as file, file.open(decodes_photo=False) as container:
             is_image = container.format.name.endswith("_pipe")
             is_image |= container.metadata.get("major_brand") in _STILL_BRANDS
-            return not is_image and any(stream.codec_context for stream in video_streams(container))
+            return not is_image and any(stream.cctx for stream in video_streams(container))
     except PipelineError:
         return False
 
@@ -113,7 +113,6 @@ class MediaFile:
                     source,
                     "r",
                     format=self.frames.format if self.frames else demuxer,
-                    metadata_errors="replace",
                     options={"max_pixels": str(MAX_FRAME_PIXELS)},
                     container_options=options,
                 )

@@ -205,7 +205,7 @@ def used_range(frames: Iterable[av.VideoFrame]) -> tuple[int, int]:
     """Return a robust (minimum, maximum) of greyscale frames, as 16-bit values."""
     counts = np.zeros(2**16, np.int64)
     for frame in frames:
-        values = frame.reformat(format="gray16le").to_ndarray()
+        values = np.asarray(frame.reformat(format="gray16le").to_ndarray(), np.uint16)
         counts += np.bincount(values.ravel(), minlength=2**16)
     # Ignore 0 and 65535, which thermal and depth cameras use for invalid measurements.
     counts[[0, -1]] = 0

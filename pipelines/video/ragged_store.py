@@ -86,7 +86,7 @@ class ShardReader(ABC):
     # Losslessly stored rows up to this many rows apart are read in one call.
     max_gap_rows: ClassVar[int] = 7
     # All readers of this process, which together keep at most `MAX_OPEN_SHARDS` shards open.
-    _readers: ClassVar["WeakSet[ShardReader]"] = WeakSet()
+    _readers: ClassVar[WeakSet[ShardReader]] = WeakSet()
     # By process id, the number of open files that are not shards. It differs between the workers of
     # a data loader.
     _num_other_files: ClassVar[dict[int, int]] = {}

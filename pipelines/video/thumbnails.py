@@ -31,7 +31,7 @@ class Thumbnails(NamedTuple):
     duration: float  # Seconds until the last frame ends.
 
     @classmethod
-    def of_features(cls, rows: VideoFeatures, fps: float) -> "Thumbnails":
+    def of_features(cls, rows: VideoFeatures, fps: float) -> Thumbnails:
         return cls(rows.first_frame / fps, rows.features, (int(rows.last_frame[-1]) + 1) / fps)
 
     def as_features(self, video: ProbedFile) -> VideoFeatures:

@@ -299,7 +299,7 @@ class VideoNames:
 
 def _count_shared(first: Iterable[str], second: Iterable[str]) -> int:
     """Return the length of the common prefix."""
-    return sum(takewhile(bool, map(eq, first, second)))
+    return sum(takewhile(bool, map(eq, first, second, strict=False)))
 
 
 def _names_of(path: str) -> set[str]:

@@ -45,7 +45,7 @@ def decoding():
         scaler, count = VideoReformatter(), 0
         for video in videos:
             with av.open(str(video)) as container:
-                container.streams.video[0].thread_type = "NONE"
+                container.streams.video[0].cctx.thread_type = "NONE"
                 for frame in container.decode(video=0):
                     # On one thread, as everything here: PyAV scales on all cores by default.
                     picture = scaler.reformat(frame, width, height, "bgr24", threads=1)
@@ -80,7 +80,7 @@ def clip_reads():
         for start in others.integers(0, SECONDS * FPS - CLIP_FRAMES, NUM_SEEKS):
             # As a loader over many videos has to: it cannot keep all files open.
             with av.open(str(video)) as container:
-                container.streams.video[0].thread_type = "NONE"
+                container.streams.video[0].cctx.thread_type = "NONE"
                 # To the key frame before it, then on to its end.
                 container.seek(round(start / FPS * av.time_base))
                 # Half a frame early: times of frames are rounded to the container's ticks.

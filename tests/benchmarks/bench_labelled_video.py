@@ -20,7 +20,7 @@ CLASSES = [*"abcdef"]
 def transcode(source, out, size, num_frames=None):
     with av.open(str(source)) as original, av.open(out, "w") as copy:
         stream = copy.add_stream("libx264", 30, dict(ENCODER_OPTIONS))
-        stream.height, stream.width = size
+        stream.cctx.height, stream.cctx.width = size
         for frame in islice(original.decode(video=0), num_frames):
             frame.pict_type = av.video.frame.PictureType.NONE  # The encoder chooses it.
             copy.mux(stream.encode(frame))

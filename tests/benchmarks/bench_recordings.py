@@ -61,7 +61,7 @@ def write_long(path, sources, minutes):
     """Some recordings over and over again, at 640 x 480 px and 30 frames a second."""
     with av.open("once.mp4", "w") as container:
         stream = container.add_stream("libx264", 30, {"preset": "veryfast"})
-        stream.width, stream.height = 640, 480
+        stream.cctx.width, stream.cctx.height = 640, 480
         for source in sources:
             with VideoReader(source, None) as reader:
                 for frame in reader:
@@ -149,7 +149,7 @@ def against_decoding(name, rescores):
     def decode():
         started = cpu_seconds()
         with av.open(str(long_video(name, 15))) as container:
-            container.streams.video[0].thread_count = 1
+            container.streams.video[0].cctx.thread_count = 1
             for _ in container.decode(video=0):
                 pass
         return cpu_seconds() - started

@@ -35,7 +35,7 @@ def write_video(path: Path, frames: Iterable[np.ndarray]) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", FPS, {"preset": "veryfast", "threads": "1"})
-        stream.width, stream.height, stream.pix_fmt = WIDTH, HEIGHT, "yuv420p"
+        stream.cctx.width, stream.cctx.height, stream.cctx.pix_fmt = WIDTH, HEIGHT, "yuv420p"
         for frame in frames:
             top, left = offsets.integers(64, size=2)
             noisy = (frame + noise[top : top + HEIGHT, left : left + WIDTH]).clip(0, 255)

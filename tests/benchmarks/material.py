@@ -129,7 +129,7 @@ def encoded_video(codec: str, num_frames: int, seed: int = 0) -> Path:
     def write(path: Path) -> None:
         with av.open(str(path), "w", format="mp4") as container:
             stream = container.add_stream(codec, rate=30)
-            stream.height, stream.width, stream.pix_fmt = 240, 320, "yuv420p"
+            stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 240, 320, "yuv420p"
             for picture in moving_texture(num_frames, (240, 320), seed):
                 container.mux(stream.encode(av.VideoFrame.from_ndarray(picture, format="rgb24")))
             container.mux(stream.encode())

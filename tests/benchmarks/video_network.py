@@ -71,8 +71,11 @@ def write_copy(video, copy, rates, stored_rate):
     copy.parent.mkdir(parents=True, exist_ok=True)
     with av.open(str(video)) as source, av.open(str(partial), "w", format="mp4") as target:
         stream = target.add_stream("libx264", stored_rate or rates[0], {"preset": "veryfast"})
-        stream.width, stream.height = source.streams.video[0].width, source.streams.video[0].height
-        stream.codec_context.time_base, stream.thread_count = TIME_BASE, 1
+        stream.cctx.width, stream.cctx.height = (
+            source.streams.video[0].cctx.width,
+            source.streams.video[0].cctx.height,
+        )
+        stream.cctx.time_base, stream.cctx.thread_count = TIME_BASE, 1
         for number, frame in enumerate(source.decode(video=0)):
             for seconds in times[numbers == number]:
                 frame.pts, frame.time_base = round(seconds / TIME_BASE), TIME_BASE

@@ -43,7 +43,7 @@ def write_video(path, seconds, moves=(0, 99), axis=0, seed=0):
     path.parent.mkdir(parents=True, exist_ok=True)
     with path.open("wb") as file, av.open(file, "w", format="avi") as container:
         stream = container.add_stream("mpeg4", rate=FPS)
-        stream.height, stream.width, stream.pix_fmt = 60, 80, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 60, 80, "yuv420p"
         for index in range(FPS * seconds):
             block = np.zeros_like(noise)
             block[15:30, 20:40] = 240

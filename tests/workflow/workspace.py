@@ -39,12 +39,12 @@ class Workspace:
     variables: Mapping[str, str] = field(default_factory=dict)  # Further environment variables.
 
     @classmethod
-    def create(cls, folder: Path, base: Section, code: Path = REPOSITORY) -> "Workspace":
+    def create(cls, folder: Path, base: Section, code: Path = REPOSITORY) -> Workspace:
         folder.mkdir(parents=True, exist_ok=True)
         shutil.copy(REPOSITORY / "config.yaml", folder)
         return cls(folder, code, base)
 
-    def copy(self, folder: Path) -> "Workspace":
+    def copy(self, folder: Path) -> Workspace:
         """All results with their times, so that nothing is to be done there either."""
         shutil.copytree(self.folder, folder, symlinks=True, ignore=shutil.ignore_patterns("log"))
         return replace(self, folder=folder)

@@ -411,7 +411,7 @@ def _place_on_clock(
             for video, date, (_, begin, _) in zip(videos, dates, played, strict=True)
         ]
         # BORIS up to 9.0 added the durations of the preceding videos to a video's creation date.
-        placements = dated, [*map(shifted, videos, dates)]
+        placements = dated, [*map(shifted, videos, dates, strict=False)]
         fits = partial(_num_matching_frames, observation["events"], info.get("fps", {}))
         videos = _sorted_by_date(location, max(placements, key=fits))
     return videos

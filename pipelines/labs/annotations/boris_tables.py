@@ -300,7 +300,7 @@ def _align_by_frames(
             f"{location}: expected the time offset, which this version of BORIS does not export; "
             "use the project file instead of the table"
         )
-    return [*map(shifted, videos, shifts)] if is_shifted else videos
+    return [*map(shifted, videos, shifts, strict=False)] if is_shifted else videos
 
 
 def _begins_by_frames(rows: Rows, names: Sequence[str]) -> dict[str, float]:

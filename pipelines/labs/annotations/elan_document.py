@@ -94,7 +94,7 @@ class Document(NamedTuple):
     omitted: Sequence[Tier] = ()  # The tiers that the user did not select.
     names_observer: bool = False  # Whether the tier pattern selects one observer in a comparison.
 
-    def linked_to(self, index: int) -> "Document":
+    def linked_to(self, index: int) -> Document:
         """Move the linked video `index` to the front, and convert event times to its clock."""
         videos = [*self.videos]
         videos.insert(0, videos.pop(index))

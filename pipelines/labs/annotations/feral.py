@@ -75,7 +75,7 @@ def _runs(track: Iterable[str]) -> Iterable[Event]:
 
 
 def labels_text(
-    recordings: Mapping[Path, tuple["FrameTimes", Sequence[Event]]], classes: Iterable[str] = ()
+    recordings: Mapping[Path, tuple[FrameTimes, Sequence[Event]]], classes: Iterable[str] = ()
 ) -> str:
     """Format events as FERAL training labels, for `classes` and the events' classes.
 

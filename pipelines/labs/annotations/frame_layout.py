@@ -108,7 +108,7 @@ def frame_rows(layout: FrameLayout, lines: list[int], cells: dict[int, list[str]
         positions = parse_numbers(cells[index], path, lines, titles[index] or "1", is_count=True)
     elif ":" in cells[index][0]:
         places = (f"{path} line {line}" for line in lines)
-        positions = np.array([*map(parse_seconds, cells[index], places)])
+        positions = np.array([*map(parse_seconds, cells[index], places, strict=False)])
     else:
         positions = parse_numbers(cells[index], path, lines, titles[index])
         has_names = any(names_classes(titles[n]) for n in layout.labels)

@@ -43,7 +43,7 @@ class _Version(NamedTuple):
     annotator: str
 
     @classmethod
-    def of(cls, annotation: Json) -> "_Version":
+    def of(cls, annotation: Json) -> _Version:
         return cls(
             bool(annotation.get("ground_truth")),
             str(annotation.get("updated_at") or annotation.get("created_at") or ""),

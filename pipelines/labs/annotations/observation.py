@@ -50,7 +50,7 @@ class CodingScheme(NamedTuple):
     added: frozenset[str] = frozenset()  # Classes that a reviewer may have added to the model's.
 
     @classmethod
-    def closed(cls, behaviours: Iterable[str], events: Iterable[Event]) -> "CodingScheme":
+    def closed(cls, behaviours: Iterable[str], events: Iterable[Event]) -> CodingScheme:
         """Return a scheme that allows only `behaviours` and the labels used in `events`."""
         by_key = {class_key(label): label for label in sorted({event.label for event in events})}
         declared = {*behaviours}
@@ -204,13 +204,13 @@ class Observation(NamedTuple):
             return []
         return without(self.intervals, self.unobserved.get(behaviour, ()))
 
-    def labelled_in(self, spans: Mapping[str, Sequence[Span]]) -> "Observation":
+    def labelled_in(self, spans: Mapping[str, Sequence[Span]]) -> Observation:
         """Set the observed time from that of each behaviour."""
         intervals = merged(span for of_label in spans.values() for span in of_label)
         gaps = {label: without(intervals, of_label) for label, of_label in spans.items()}
         return self._replace(intervals=intervals, unobserved=gaps)
 
-    def limited(self, spans: Mapping[str, Sequence[Span]]) -> "Observation":
+    def limited(self, spans: Mapping[str, Sequence[Span]]) -> Observation:
         """Restrict the observed time and the events of some behaviours."""
         gaps = {
             label: merged([*self.unobserved.get(label, ()), *without([ALWAYS], of_label)])
@@ -222,10 +222,10 @@ class Observation(NamedTuple):
             events += within([event], spans.get(behaviour, [ALWAYS]), is_closed=True)
         return self._replace(events=events, unobserved={**self.unobserved, **gaps})
 
-    def without_behaviours(self, behaviours: Iterable[str]) -> "Observation":
+    def without_behaviours(self, behaviours: Iterable[str]) -> Observation:
         return self._replace(unobserved={**self.unobserved, **{b: [ALWAYS] for b in behaviours}})
 
-    def with_events_of(self, subjects: Container[str]) -> "Observation":
+    def with_events_of(self, subjects: Container[str]) -> Observation:
         def kept(events: Iterable[Event]) -> list[Event]:
             return [event for event in events if event.subject in subjects]
 
@@ -234,7 +234,7 @@ class Observation(NamedTuple):
         )
         return self._replace(events=kept(self.events), chapter=chapter)
 
-    def retimed(self, seconds: Callable[[float], float]) -> "Observation":
+    def retimed(self, seconds: Callable[[float], float]) -> Observation:
         """Convert all times to seconds in the video."""
 
         def converted(spans: Iterable[Span]) -> list[Span]:
@@ -253,12 +253,12 @@ class Observation(NamedTuple):
             counts_frames=False,
         )
 
-    def clipped(self, spans: Sequence[Span]) -> "Observation":
+    def clipped(self, spans: Sequence[Span]) -> Observation:
         """Restrict the observed time and the events to some intervals."""
         intervals = shared(self.intervals, spans)
         return self._replace(intervals=intervals, events=within(self.events, intervals, True))
 
-    def renamed(self, labels: Mapping[str, str], subjects: Mapping[str, str]) -> "Observation":
+    def renamed(self, labels: Mapping[str, str], subjects: Mapping[str, str]) -> Observation:
         """Replace the names of behaviours and subjects, in the events and the declarations."""
 
         def mapped(names: Iterable[str], new: Mapping[str, str]) -> frozenset[str]:

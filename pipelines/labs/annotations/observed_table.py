@@ -46,7 +46,7 @@ class ObservedTable:
         for row in self.rows:
             self._by_label[row.label].append(row)
 
-    def select(self, sources: Collection[Source]) -> "ObservedTable":
+    def select(self, sources: Collection[Source]) -> ObservedTable:
         return ObservedTable(row for row in self.rows if row.source in sources)
 
     def time(

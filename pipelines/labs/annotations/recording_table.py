@@ -19,7 +19,7 @@ def _has_times_alone(file: EventFile) -> bool:
     """Return whether the text starts with headerless rows of start, end and label."""
     try:
         labels = [event.label for event in _events("", file.beginning.splitlines()[:MAX_ABOVE])]
-    except (DatasetError, csv.Error):
+    except DatasetError, csv.Error:
         return False
     # Three numeric columns could be any data, so require a letter in a label.
     return any(re.search(r"[^\W\d]", label) for label in labels)

@@ -9,7 +9,7 @@ from contextlib import closing, contextmanager, suppress
 from functools import cache, cached_property, partial
 from itertools import islice
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from zipfile import BadZipFile
 
 from pipelines.io import csv_rows
@@ -24,8 +24,6 @@ HEAD_ROWS = 200  # Number of rows that are read to recognise a format.
 NUMBER = re.compile(r"[-+\u2212]?(\d+[.,]?\d*|[.,]\d+)([eE][-+]?\d+)?")
 # Label Studio counts frames at this rate, whatever the video's, unless its project sets another.
 DEFAULT_RATE = 24.0
-
-Layout = TypeVar("Layout")
 
 
 def _find_beside(file: Path, name: str) -> Path:
@@ -66,7 +64,7 @@ class EventFile:
         header = Row(1, [*self.rows[0]])
         return self._sheets[0]._replace(head=[header], names=names).table(needed)
 
-    def layouts(self, find: Callable[[Sheet], Layout | None]) -> list[Layout]:
+    def layouts[Layout](self, find: Callable[[Sheet], Layout | None]) -> list[Layout]:
         """Return the layouts that `find` recognises, at most one per worksheet.
 
         A text file is tried with each likely separator, and only the first layout is returned.
@@ -109,7 +107,7 @@ class Format(NamedTuple):
     steps: StudySteps = StudySteps()
 
 
-def sheet_format(
+def sheet_format[Layout](
     find: Callable[[Sheet], Layout | None], read: Callable[[Layout], Annotations]
 ) -> Format:
     """Return a format that reads every sheet in which `find` recognises its layout."""

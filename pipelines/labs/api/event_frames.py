@@ -35,7 +35,7 @@ _TYPES = {
 _NAMES = ("video", "label", "subject", "group")
 
 
-def events_frame(detections: "Detections") -> pd.DataFrame:
+def events_frame(detections: Detections) -> pd.DataFrame:
     rows = [(one.video, *event) for one in detections.recordings for event in one.events]
     frame = pd.DataFrame(rows, columns=[*_TYPES]).astype(_TYPES).round({"start": 3, "end": 3})
     if not detections.has_subjects:
@@ -126,7 +126,7 @@ def _columns(frame: pd.DataFrame) -> tuple[list[str], list[list[Any]]]:
     return titles, columns
 
 
-def _titles(columns: "pd.Index[Any]") -> list[str]:
+def _titles(columns: pd.Index[Any]) -> list[str]:
     """Flatten a MultiIndex header: use the level with the column names, and append time units."""
     levels = [[*map(_text, columns.get_level_values(level))] for level in range(columns.nlevels)]
     titles = max(levels, key=lambda level: len({*EVENT_COLUMNS} & {*event_columns(level)}))

@@ -53,7 +53,7 @@ class AttentiveProbe(nn.Module):
         return self.classify(scale * self.embed(features, is_masked))
 
     @classmethod
-    def fit(cls, videos: TrainingVideos) -> "AttentiveProbe":
+    def fit(cls, videos: TrainingVideos) -> AttentiveProbe:
         inputs, targets = torch.from_numpy(videos.features), torch.from_numpy(videos.labels)
         probe = cls(inputs.shape[2], videos.num_classes)
         mean, deviation = _mean_and_std(videos.features)
@@ -88,7 +88,7 @@ class AttentiveProbe(nn.Module):
         return {name: value.numpy() for name, value in self.state_dict().items()}
 
     @classmethod
-    def restore(cls, arrays: Arrays, num_classes: int) -> "AttentiveProbe":
+    def restore(cls, arrays: Arrays, num_classes: int) -> AttentiveProbe:
         probe = cls(len(arrays["query"]), num_classes)
         probe.load_state_dict({k: torch.from_numpy(np.array(v)) for k, v in arrays.items()})
         return probe.eval()

@@ -41,7 +41,7 @@ class Scenes(NamedTuple):
     least_cosine: DoubleArray  # Similarity threshold, (1,).
 
     @classmethod
-    def fit(cls, features: FloatArray, recordings: NDArray[np.str_]) -> "Scenes":
+    def fit(cls, features: FloatArray, recordings: NDArray[np.str_]) -> Scenes:
         """Fit to mean features (V, D); neighbours from the same recording are ignored."""
         vectors = np.stack([*map(unit, features)])
         nearest = np.where(recordings[:, None] == recordings, -1, vectors @ vectors.T).max(axis=1)
@@ -60,7 +60,7 @@ class HeldOut(NamedTuple):
     familiarity: DoubleArray  # Negated novelty scores, with the video's recording held out.
     novel_familiarity: DoubleArray  # Negated novelty scores, with the video's class held out.
 
-    def scaled(self, factor: float) -> "HeldOut":
+    def scaled(self, factor: float) -> HeldOut:
         """Multiply all scores by an inverse temperature."""
         return HeldOut(*(factor * array for array in self))
 

@@ -93,7 +93,7 @@ class Labelled(NamedTuple):
     truth: DoubleArray  # One-hot labels, (V, K).
     groups: NDArray[np.str_]  # Recording of each video.
 
-    def part(self, indices: IntArray) -> "Labelled":
+    def part(self, indices: IntArray) -> Labelled:
         return Labelled(
             self.between(indices, indices),
             np.searchsorted(indices, self.references[np.isin(self.references, indices)]),
@@ -138,13 +138,13 @@ class SimilarityClassifier:
         ]
 
     @classmethod
-    def fit(cls, videos: TrainingVideos) -> "SimilarityClassifier":
+    def fit(cls, videos: TrainingVideos) -> SimilarityClassifier:
         return cls.fit_and_hold_out(videos)[0]
 
     @classmethod
     def fit_and_hold_out(
         cls, videos: TrainingVideos
-    ) -> tuple["SimilarityClassifier", HeldOut | None]:
+    ) -> tuple[SimilarityClassifier, HeldOut | None]:
         """Fit the classifier, and also return out-of-fold scores of the labelled videos.
 
         Unlabelled videos that resemble no labelled one are ignored.
@@ -232,9 +232,7 @@ class SimilarityClassifier:
         return {name: np.asarray(array) for name, array in arrays.items() if array is not None}
 
     @classmethod
-    def restore(
-        cls, arrays: Mapping[str, NDArray[Any]], num_classes: int
-    ) -> "SimilarityClassifier":
+    def restore(cls, arrays: Mapping[str, NDArray[Any]], num_classes: int) -> SimilarityClassifier:
         return cls(
             np.asarray(arrays["known"], np.float16),
             np.asarray(arrays["mixture"], np.float32),

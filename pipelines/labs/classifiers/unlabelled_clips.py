@@ -58,7 +58,7 @@ class UnlabelledUse(msgspec.Struct, frozen=True):
         return {STAMP_KEY: msgspec.json.encode(self).decode(), "screened_by": "footage"}
 
     @classmethod
-    def of_stamp(cls, stamp: Mapping[str, str]) -> "UnlabelledUse":
+    def of_stamp(cls, stamp: Mapping[str, str]) -> UnlabelledUse:
         return msgspec.json.decode(stamp.get(STAMP_KEY, "{}"), type=cls)
 
 
@@ -162,7 +162,7 @@ def _has_test_footage(
     return bool(copies - _of_recordings(copies, videos, split, tests, folders).excluded)
 
 
-def _thumbnails(video: ProbedFile, is_clip: bool = False) -> "Thumbnails | None":
+def _thumbnails(video: ProbedFile, is_clip: bool = False) -> Thumbnails | None:
     """Return a file's thumbnails, cached across training runs; None if the file is damaged."""
     from pipelines.video.thumbnails import CLIP_FPS, SEARCHED_FPS, Thumbnails, decode_thumbnails
 

@@ -125,5 +125,5 @@ def _keys_path(table: Path) -> Path:
 def _read(path: Path) -> _Stored:
     try:
         return msgspec.json.decode(path.read_bytes(), type=_Stored)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return _Stored()

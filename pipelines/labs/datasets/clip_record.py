@@ -78,7 +78,7 @@ class Record(msgspec.Struct, omit_defaults=True):
     non_classes: list[str] = []  # Folders at the depth `class_folder` that are not classes.
     # Write-ahead log: the digest of a table about to be written, and the `Record` that is valid
     # once the table has been written.
-    pending: "tuple[str, Record] | None" = None
+    pending: tuple[str, Record] | None = None
 
 
 def location_of(root: Path, table: Path) -> str:

@@ -105,7 +105,7 @@ def _update_user_table(root: Path, path: Path, options: CsvOptions, copy: Path |
     messages = check_user_table(root, table, may_write=not copy)
     try:
         draft = _add_splits(table, options)
-    except (ConfigError, DatasetError):
+    except ConfigError, DatasetError:
         for message in messages:  # Log the warnings before raising: the next run won't repeat them.
             log.warning(message)
         raise

@@ -93,7 +93,7 @@ def named_group(rows: Rows, clip: str) -> str:
     return "" if group in rows else group
 
 
-def describe_scenes(root: Path, clips: Sequence[str]) -> dict[str, "SceneDescriptor"]:
+def describe_scenes(root: Path, clips: Sequence[str]) -> dict[str, SceneDescriptor]:
     """Return the scene descriptor of each readable clip. Descriptors are cached on disk."""
     # These modules are slow to import, and are needed only when scenes must be inferred.
     from pipelines.io.features_store import CACHES, cached_arrays
@@ -118,7 +118,7 @@ def describe_scenes(root: Path, clips: Sequence[str]) -> dict[str, "SceneDescrip
 
 def _name_groups(
     scenes: Iterable[Sequence[int]],
-    pairs: Sequence["Pair"],
+    pairs: Sequence[Pair],
     labels: Sequence[str],
     totals: Mapping[str, int],
     known: Sequence[str],
@@ -149,7 +149,7 @@ def _name_groups(
 
 
 def _divide(
-    scene: Sequence[int], pairs: Iterable["Pair"], labels: Sequence[str], totals: Mapping[str, int]
+    scene: Sequence[int], pairs: Iterable[Pair], labels: Sequence[str], totals: Mapping[str, int]
 ) -> list[list[int]]:
     """Divide a scene by single-linkage clustering, limiting each cluster's share of a class.
 

@@ -38,7 +38,8 @@ def fit_calibration(
     """
     scores = np.linspace(0, 1, NUM_PRIOR_EVENTS)
     prior = np.array([detector.DEFAULT_CALIBRATION(score) for score in scores])
-    examples = [*zip(scores, [True] * NUM_PRIOR_EVENTS, prior, strict=True)]
+    examples: list[tuple[float, bool, float]] = []
+    examples += zip(scores, [True] * NUM_PRIOR_EVENTS, prior, strict=True)
     examples += zip(scores, [False] * NUM_PRIOR_EVENTS, 1 - prior, strict=True)
     for recording, events in zip(recordings, detected, strict=True):
         (training,) = with_annotated_intervals([recording]) or [recording]

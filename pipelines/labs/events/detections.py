@@ -4,7 +4,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from statistics import fmean
-from typing import NamedTuple, Self, TypeVar
+from typing import NamedTuple, Self
 
 import numpy as np
 from msgspec.structs import replace
@@ -24,7 +24,6 @@ from pipelines.labs.observations.scored_recording import ScoredRecording
 from pipelines.video.timeline import Timeline
 from pipelines.video.tracker_names import is_track_file
 
-AnyEvent = TypeVar("AnyEvent", Event, DetectedEvent)
 # Events are cut where the video has a gap. Pieces shorter than this are dropped, since the jump in
 # the image looks like motion.
 MIN_PIECE_SECONDS = 0.5
@@ -123,7 +122,7 @@ def cut_at_gaps(events: Iterable[DetectedEvent], gaps: Sequence[Span]) -> Iterat
                 yield event._replace(start=piece.start, end=piece.end)
 
 
-def clipped(event: AnyEvent, seconds: float) -> AnyEvent:
+def clipped[AnyEvent: (Event, DetectedEvent)](event: AnyEvent, seconds: float) -> AnyEvent:
     """Clip an event to the video's duration, which the last time step usually exceeds."""
     # Round down, since exports round to the nearest millisecond.
     last = float(np.floor(round(1000 * seconds, 6))) / 1000

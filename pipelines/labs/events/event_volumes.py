@@ -34,8 +34,8 @@ MAX_VOLUMES = 250
 
 
 def with_event_volumes(
-    recordings: Sequence["AnnotatedRecording"], seed: int, num_threads: int = 1
-) -> list["AnnotatedRecording"]:
+    recordings: Sequence[AnnotatedRecording], seed: int, num_threads: int = 1
+) -> list[AnnotatedRecording]:
     """Attach the motion volumes of a class-balanced sample of events, computed on first use."""
     events = [
         [(n, event) for event in with_length(recording.events)]

@@ -104,7 +104,7 @@ class Searcher:
         if not self.sources:
             raise none_usable(self.skipped)
 
-    def search(self, videos: Sequence[str], is_printing: bool) -> Generator[Searched, None, None]:
+    def search(self, videos: Sequence[str], is_printing: bool) -> Generator[Searched]:
         """Yield each recording's detections in order, on all cores; add failures to `skipped`."""
         sources = {video: self.sources[video] for video in videos if video in self.sources}
         cores, is_shown = num_processors(), _shows_progress(is_printing)
@@ -283,7 +283,7 @@ def _states(videos: Sequence[str], searcher: Searcher | WindowClassifier) -> dic
 
 def _in_windows(
     classify: WindowClassifier, videos: Sequence[str], skipped: dict[str, str], is_printing: bool
-) -> Generator[Searched, None, None]:
+) -> Generator[Searched]:
     for video in videos:
         with skipping(video, skipped):
             path, is_shown = Path(video), _shows_progress(is_printing)

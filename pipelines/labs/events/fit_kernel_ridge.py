@@ -71,7 +71,12 @@ class SetTrainer:
         per_step = [recording.features for recording in training.recordings]
         still = np.zeros_like(per_step[0][:1])
         step_blocks = chain(
-            *map(feature_set.of_steps, [*per_step, still], [*training.steps, np.arange(1)])
+            *map(
+                feature_set.of_steps,
+                [*per_step, still],
+                [*training.steps, np.arange(1)],
+                strict=True,
+            )
         )
         spans = [
             [

@@ -59,7 +59,7 @@ def fit_keypoint_network(training: TrainingSet) -> tuple[TemporalScorer, dict[in
 
 def _sample(training: TrainingSet) -> StepFeatures:
     features = (recording.features for recording in training.recordings)
-    return np.concatenate([*map(np.take, features, training.steps)])
+    return np.concatenate([*map(np.take, features, training.steps, strict=True)])
 
 
 class _Trainer:

@@ -33,7 +33,7 @@ class StreamingDetector:
         step_scores: The ensemble's scores (T, K) of each block so far.
     """
 
-    def __init__(self, detector: "EventDetector", volume_of: VolumeReader | None = None) -> None:
+    def __init__(self, detector: EventDetector, volume_of: VolumeReader | None = None) -> None:
         self._detector, self._volume_of = detector, volume_of
         self._tiers = [
             PointDecoder(indices, smoothing)

@@ -66,7 +66,7 @@ def train(
 
 
 def initial_parameters(
-    num_features: int, class_shares: FloatArray, rng: np.random.Generator
+    num_features: int, class_shares: DoubleArray, rng: np.random.Generator
 ) -> dict[str, FloatArray]:
     """Return random weights, with output biases that predict each class's base rate."""
 

@@ -25,7 +25,7 @@ class Tested(NamedTuple):
     unobserved: Sequence[Event] = ()
     confirmed: Sequence[Event] = ()  # segments answered "yes" in `motion ask`
 
-    def without_confirmed(self) -> "Tested":
+    def without_confirmed(self) -> Tested:
         """Drop the detections that overlap a "yes" in `motion ask`, but no annotation.
 
         They aren't false positives, but their boundaries are unknown. Nothing is dropped in a

@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import msgspec
 
@@ -17,8 +17,6 @@ from pipelines.labs.observations.metrics import Agreement
 from pipelines.labs.observations.validation import Validation
 from pipelines.upgrade.formats import migrate
 from pipelines.upgrade.models import RECORDS_MIGRATIONS
-
-Record = TypeVar("Record")
 
 
 class _Row(NamedTuple):
@@ -106,7 +104,7 @@ class TrackUse(msgspec.Struct):
     landmarks: Sequence[str] = ()
 
 
-def _read_record(tested: Path, name: str, record_type: type[Record]) -> Record:
+def _read_record[Record](tested: Path, name: str, record_type: type[Record]) -> Record:
     stamp = dict(read_stamp(tested))
     records = migrate(tested, stamp, int(stamp.get("records_format", 0)), RECORDS_MIGRATIONS)
     return msgspec.json.decode(records[name], type=record_type)

@@ -68,7 +68,12 @@ class TrainingSet:
         self.still_targets = np.zeros(len(self.classes), np.float32)
         if MOTION.name in field_names(recordings[0].features):
             blocks = chain(
-                *map(MOTION.of_steps, (recording.features for recording in recordings), self.steps)
+                *map(
+                    MOTION.of_steps,
+                    (recording.features for recording in recordings),
+                    self.steps,
+                    strict=True,
+                )
             )
             amounts = np.concatenate([np.linalg.norm(motion, axis=1) for motion in blocks])
             self.still_targets = _still(amounts, np.concatenate(self.step_targets))

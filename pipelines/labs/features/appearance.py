@@ -6,7 +6,7 @@ Shapes: T frames, P space-time grid cells, D features.
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from pathlib import Path
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -16,8 +16,6 @@ from pipelines.io.arrays import FloatArray
 from pipelines.models.dinov2 import Dinov2, precision_of
 from pipelines.settings.values import LooksPrecision, short_side_size
 from pipelines.video.decoding import DeferredFrame, FrameArray, VideoReader
-
-Item = TypeVar("Item")
 
 NUM_FRAMES = 4
 # Side of the centre crop. A square crop keeps the aspect ratio from leaking the class.
@@ -77,7 +75,7 @@ class AppearanceEncoder:
 
 def _pooled(patches: FloatArray) -> FloatArray:
     """Apply adaptive average pooling to patches (H, W, D); shape (grid cells, D)."""
-    down, right = map(_pooling_matrix, patches.shape[:2], GRID)
+    down, right = map(_pooling_matrix, patches.shape[:2], GRID, strict=True)
     return np.asarray(right @ np.tensordot(down, patches, 1)).reshape(-1, patches.shape[-1])
 
 
@@ -100,7 +98,7 @@ def open_frames(path: Path, part_seconds: float | None = None) -> VideoReader:
     return VideoReader(path, SIDE_PX, min(needed, FRAMES_PER_SECOND), min_frames=1)
 
 
-def tap_frames(reader: VideoReader) -> "EvenSample[FrameArray]":
+def tap_frames(reader: VideoReader) -> EvenSample[FrameArray]:
     """Sample frames for appearance features while `reader` runs, to decode a video only once."""
     sample = EvenSample[FrameArray](NUM_FRAMES)
 
@@ -120,11 +118,11 @@ def _centre_crop(frame: FrameArray) -> FrameArray:
     return frame[top : top + SIDE_PX, left : left + SIDE_PX]
 
 
-def spread(frames: Sequence[Item], num: int) -> list[Item]:
+def spread[Item](frames: Sequence[Item], num: int) -> list[Item]:
     return [frames[int(position)] for position in (np.arange(num) + 0.5) * len(frames) / num]
 
 
-def thinned(frames: Iterable[Item], num: int) -> list[Item]:
+def thinned[Item](frames: Iterable[Item], num: int) -> list[Item]:
     """Subsample a stream of unknown length evenly, to at most `MAX_BUFFERED * num` frames.
 
     >>> thinned(range(20), 1)
@@ -136,7 +134,7 @@ def thinned(frames: Iterable[Item], num: int) -> list[Item]:
     return sample.frames
 
 
-class EvenSample(Generic[Item]):
+class EvenSample[Item]:
     """An incremental version of `thinned`, to which frames are added one at a time."""
 
     def __init__(self, num: int) -> None:

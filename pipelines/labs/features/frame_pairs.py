@@ -7,7 +7,7 @@ interpolated to the exact time. The video network and the student both take such
 import math
 from collections import deque
 from collections.abc import Iterable, Iterator
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 import cv2
 import numpy as np
@@ -26,16 +26,14 @@ REPEAT_RATIO, MAX_HOLD_SECONDS = 3, 0.29
 MIN_WEIGHT, MAX_WEIGHT = 0.125, 2
 EPSILON_SECONDS = 1e-6
 
-Content = TypeVar("Content")
 
-
-class Frame(NamedTuple, Generic[Content]):
+class Frame[Content](NamedTuple):
     seconds: float
     change: float  # Difference from the previous frame (see `read_frames`); infinite if none.
     content: Content
 
 
-class Pair(NamedTuple, Generic[Content]):
+class Pair[Content](NamedTuple):
     first: Frame[Content]
     second: Frame[Content]
     weight: float  # Interpolation weight of the second frame, see `interpolated`.
@@ -58,7 +56,7 @@ def read_frames(
         previous = grey
 
 
-def without_repeats(
+def without_repeats[Content](
     frames: Iterable[Frame[Content]], max_hold_seconds: float = MAX_HOLD_SECONDS
 ) -> Iterator[Frame[Content]]:
     """Drop the frames that repeat an earlier one, as in 10 fps video that is stored at 30.
@@ -85,7 +83,7 @@ def without_repeats(
     yield from recent
 
 
-def pairs_at(
+def pairs_at[Content](
     frames: Iterable[Frame[Content]], starts: Iterable[float], gap_seconds: float = PAIR_SECONDS
 ) -> Iterator[Pair[Content]]:
     """Pair the frame shown at each ascending time with the one nearest to `gap_seconds` after it.

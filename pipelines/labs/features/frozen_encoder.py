@@ -71,7 +71,7 @@ class FrozenEncoder:
             features = self._extract(pixels.to(self._device))
             if features.is_mps:
                 features = features.cpu()  # MPS has no adaptive 3D pooling.
-            time, height, width = map(min, GRID, features.shape[2:])
+            time, height, width = map(min, GRID, features.shape[2:], strict=True)
             pooled = adaptive_avg_pool3d(features, (time, height, width))[0].flatten(1).T
             return pooled.half().cpu().numpy()
 

@@ -23,7 +23,7 @@ class KeypointChoice(NamedTuple):
     visibility: Mapping[str, Mapping[str, float]] = {}
 
 
-def choose_keypoints(root: Path, recordings: Sequence["Recording"]) -> KeypointChoice:
+def choose_keypoints(root: Path, recordings: Sequence[Recording]) -> KeypointChoice:
     """Choose the body parts that are seen in all recordings, in the order of the first file."""
     tracks = {recording.path: recording.tracks for recording in recordings if recording.tracks}
     if not tracks or len(tracks) < len(recordings):

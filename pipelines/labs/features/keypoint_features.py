@@ -8,6 +8,7 @@ Shapes: A animals, F frames, P keypoints, D = 2 or 3 axes, T steps, S samples pe
 """
 
 import numpy as np
+from numpy.typing import NDArray
 
 from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 from pipelines.labs.tracks.keypoints import Skeleton, allowing_all_nan, pose_length
@@ -198,13 +199,13 @@ def _compressed(speeds: FloatArray) -> FloatArray:
     return np.arcsinh(speeds / SLOW_SPEED)
 
 
-def _dot(first: FloatArray, second: FloatArray) -> FloatArray:
+def _dot(first: NDArray[np.floating], second: NDArray[np.floating]) -> FloatArray:
     return np.asarray(np.einsum("...d,...d->...", first, second))
 
 
-def _norm(vectors: FloatArray) -> FloatArray:
+def _norm(vectors: NDArray[np.floating]) -> FloatArray:
     return np.sqrt(_dot(vectors, vectors))
 
 
-def _unit(vectors: FloatArray) -> FloatArray:
-    return vectors / (_norm(vectors)[..., None] + 1e-6)
+def _unit(vectors: NDArray[np.floating]) -> FloatArray:
+    return np.divide(vectors, _norm(vectors)[..., None] + 1e-6)

@@ -9,7 +9,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, islice
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import cv2
 import numpy as np
@@ -37,7 +37,6 @@ from pipelines.video.decoding import FrameArray, VideoReader, grey, resized
 
 # One record per time step, see `step_features`.
 StepFeatures = NDArray[np.void]
-Item = TypeVar("Item")
 
 # (height, width) in px. Frame differences use larger frames than flow, to detect small animals.
 MOTION_SIZE, CHANGE_SIZE, LOOKS_SIZE = frame_size(MOTION_HEIGHT), (120, 160), (126, 168)
@@ -240,7 +239,7 @@ def step_motion(frames: Iterable[FrameArray], fps: float, step_seconds: float) -
     return np.concatenate([*blocks])
 
 
-def frames_of_steps(
+def frames_of_steps[Item](
     frames: Iterable[tuple[float, Item]], step_seconds: float, first: int = 0
 ) -> Iterator[list[Item]]:
     """Group (time, frame) pairs by step; each group starts with the preceding frame.

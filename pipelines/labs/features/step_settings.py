@@ -41,7 +41,7 @@ class StepSettings(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkno
     drops_stray_runs: bool = False  # Drop only long runs of such poses, see `stray_points`.
 
 
-def choose_step_settings(root: Path, recordings: Sequence["Recording"]) -> StepSettings:
+def choose_step_settings(root: Path, recordings: Sequence[Recording]) -> StepSettings:
     """Choose the settings for a dataset. A video is opened only if annotated by frame number."""
     choice = choose_keypoints(root, recordings)
     keypoints, landmarks, left_out, *_ = choice
@@ -65,7 +65,7 @@ def choose_step_settings(root: Path, recordings: Sequence["Recording"]) -> StepS
     )
 
 
-def _hides_keypoints(root: Path, recordings: Sequence["Recording"], choice: KeypointChoice) -> bool:
+def _hides_keypoints(root: Path, recordings: Sequence[Recording], choice: KeypointChoice) -> bool:
     """Return whether an annotated behaviour, such as a head dip, often hides most keypoints."""
     num_hidden, num_annotated = Counter[str](), Counter[str]()
     for recording in recordings:
@@ -86,7 +86,7 @@ def _hides_keypoints(root: Path, recordings: Sequence["Recording"], choice: Keyp
     return any(num_hidden[label] > MIN_HIDDEN_SHARE * num_annotated[label] for label in num_hidden)
 
 
-def _durations(root: Path, recording: "Recording") -> list[float]:
+def _durations(root: Path, recording: Recording) -> list[float]:
     """Return the durations of a recording's events in seconds; [] if it is unreadable."""
     from pipelines.labs.tracks.recording_times import recording_length  # slow to load
 
@@ -94,7 +94,7 @@ def _durations(root: Path, recording: "Recording") -> list[float]:
     if recording.counts_frames:
         try:
             _, fps = recording_length(root / recording.path)
-        except (DatasetError, UnreadableVideoError):
+        except DatasetError, UnreadableVideoError:
             return []  # Training skips unreadable recordings.
     return [(event.end - event.start) / fps for event in recording.events]
 

@@ -50,7 +50,7 @@ class TrainingTracks(NamedTuple):
 
 
 def training_tracks(
-    root: Path, recordings: Sequence["Recording"], steps: StepSettings, added_jitter: float = 0.0
+    root: Path, recordings: Sequence[Recording], steps: StepSettings, added_jitter: float = 0.0
 ) -> TrainingTracks | None:
     """Summarise the keypoints of the training recordings; None if there are none."""
     if not (names := steps.keypoints.names):

@@ -47,7 +47,7 @@ class Embedder(Model):
     def predict(self, videos: object, fps: float | None = None) -> NoReturn:
         raise ConfigError(NO_CLASSES)
 
-    def untrained(self) -> "Embedder | None":
+    def untrained(self) -> Embedder | None:
         """Return this model's network with random weights, as a baseline.
 
         Returns None for `builtin`, and for models that are built on a published encoder.

@@ -106,7 +106,7 @@ def student_of(model: Model, path: Path) -> tuple[Path, StudentMember]:
     )
 
 
-def joined(runs: "Sequence[TrainedRun]") -> tuple[ModelConfig, dict[str, NDArray[Any]]]:
+def joined(runs: Sequence[TrainedRun]) -> tuple[ModelConfig, dict[str, NDArray[Any]]]:
     """Combine the classifiers of runs into one ensemble; return its config and weights."""
     first = runs[0]
     for run in runs[1:]:

@@ -10,7 +10,7 @@ import numpy as np
 from pipelines.io.arrays import Arrays, IntArray
 from pipelines.labs.classifiers.feature_classifier import Score
 from pipelines.labs.features import frame_pairs
-from pipelines.labs.features.frame_pairs import PAIR_RATE, PAIR_SECONDS, Content, Frame, read_frames
+from pipelines.labs.features.frame_pairs import PAIR_RATE, PAIR_SECONDS, Frame, read_frames
 from pipelines.labs.inference.members import Member, Part
 from pipelines.models.onnx_runtime import open_session
 from pipelines.video.decoding import DeferredFrame, FrameArray, VideoReader
@@ -52,7 +52,7 @@ def _gap_seconds(clip_seconds: float) -> float:
     return min(PAIR_SECONDS, clip_seconds / 8)
 
 
-def timed_pairs(
+def timed_pairs[Content](
     frames: Iterable[Frame[Content]],
     to_rgb: Callable[[Content], FrameArray],
     start: float,

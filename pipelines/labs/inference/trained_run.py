@@ -314,7 +314,7 @@ def test_score(runs: Sequence[TrainedRun]) -> TestScore | None:
 
 
 def _network(
-    model: "StoredModel", config: Mapping[str, object], inputs: Sequence[Path]
+    model: StoredModel, config: Mapping[str, object], inputs: Sequence[Path]
 ) -> NetworkConfig:
     """Recover a network's test preprocessing from the test's settings and inputs."""
     if model.meta.modality != "rgb":
@@ -335,7 +335,7 @@ def _network(
     )
 
 
-def _published(model: "StoredModel", project: Path) -> Iterator[StartingWeights]:
+def _published(model: StoredModel, project: Path) -> Iterator[StartingWeights]:
     """Yield the published weights that a model or its parent checkpoints were initialised from."""
     from pipelines.models.weights import load_stored_model
 

@@ -33,7 +33,7 @@ def clip_digests(paths: Sequence[Path]) -> list[tuple[str, ...]]:
     return [*in_order(digests, paths, num_processors())]
 
 
-def with_frame_digests(config: ModelConfig, runs: "Sequence[TrainedRun]") -> ModelConfig:
+def with_frame_digests(config: ModelConfig, runs: Sequence[TrainedRun]) -> ModelConfig:
     """Add digests of the decoded frames of those training clips whose files are unchanged."""
     paths = {run.root / video.path for run in runs if run.root for video in run.fitted_on}
     checksums = {*config.training_digests}

@@ -118,8 +118,8 @@ def _write_frames(path: Path, frames: Frames) -> None:
     """Write uncompressed frames, which are exact and need no encoding time."""
     with av.open(str(path), "w", format="mov") as container:
         stream = container.add_stream("rawvideo", rate=Fraction(frames.fps).limit_denominator(1001))
-        stream.height, stream.width = frames.pixels.shape[1:3]
-        stream.pix_fmt = "argb"  # FFmpeg misreads the padded rows of rgb24 at some widths.
+        stream.cctx.height, stream.cctx.width = frames.pixels.shape[1:3]
+        stream.cctx.pix_fmt = "argb"  # FFmpeg misreads rgb24's padded rows at some widths.
         for pixels in frames.pixels:
             container.mux(stream.encode(av.VideoFrame.from_ndarray(np.ascontiguousarray(pixels))))
         container.mux(stream.encode())

@@ -22,7 +22,7 @@ from pipelines.labs.annotations.annotation_table import class_key, is_class
 from pipelines.labs.datasets.class_shortcuts import ClassKeys, follow_table
 from pipelines.labs.labelling.active_learning import Answer, Described, Learned, change, learn
 from pipelines.labs.labelling.labelled_clips import ClipFolder, labelled_elsewhere
-from pipelines.labs.labelling.local_server import OPENING, Handler, Sent, as_json, decoded, serve
+from pipelines.labs.labelling.local_server import OPENING, Handler, as_json, decoded, serve
 from pipelines.labs.labelling.sprite_sheets import LAYOUTS, MAX_FPS, SpriteSheets
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.tracks.recording_times import recording_length
@@ -274,7 +274,9 @@ def label_handlers(labelling: Labelling, title: str) -> dict[str, Handler]:
             listed(one.clip)
         return labelling.give(given, *given.later)
 
-    def saving(kind: type[Sent], save: Callable[[Sent], set[int] | None]) -> Handler:
+    def saving[Sent: msgspec.Struct](
+        kind: type[Sent], save: Callable[[Sent], set[int] | None]
+    ) -> Handler:
         def handle(sent: bytes) -> Response:
             outdated = save(decoded(sent, kind))
             return as_json({"outdated": outdated or [], **labelling.snapshot()})

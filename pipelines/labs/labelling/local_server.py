@@ -12,7 +12,7 @@ import threading
 import webbrowser
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 import cv2
 import msgspec
@@ -32,7 +32,6 @@ HEADERS = {
     "style-src 'unsafe-inline'; script-src 'self' 'unsafe-inline'",
     "Referrer-Policy": "no-referrer",
 }
-Sent = TypeVar("Sent", bound=msgspec.Struct)
 # A route handler: it receives the URL's parameters and, for POST, the request body.
 Handler = Callable[..., Response]
 
@@ -110,7 +109,7 @@ def serve(
     os._exit(0)
 
 
-def decoded(sent: bytes, kind: type[Sent]) -> Sent:
+def decoded[Sent: msgspec.Struct](sent: bytes, kind: type[Sent]) -> Sent:
     try:
         return msgspec.json.decode(sent, type=kind)
     except msgspec.DecodeError as error:

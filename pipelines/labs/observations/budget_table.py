@@ -54,7 +54,7 @@ class StudyBudget(NamedTuple):
         }
         return assign_colours(self.classes, model_classes)
 
-    def with_variables(self, table: VariableTable | None, independent: str) -> "StudyBudget":
+    def with_variables(self, table: VariableTable | None, independent: str) -> StudyBudget:
         columns = list_columns(list_cells(self.recordings, table))
         check_column(independent, columns, subject_title=table.subject_variable if table else "")
         variables = collect_variables(self.recordings, table)

@@ -86,11 +86,11 @@ class Pair(NamedTuple):
     def observed_for(self, label: str) -> Sequence[Span]:
         return () if label in self.unlabelled else self.narrower.get(label, self.observed)
 
-    def select(self, label: str) -> "Pair":
+    def select(self, label: str) -> Pair:
         first, second = ([event for event in side if event.label == label] for side in self[:2])
         return Pair(first, second, self.observed_for(label))
 
-    def apply_criterion(self, criterion: BoutCriterion) -> "Pair":
+    def apply_criterion(self, criterion: BoutCriterion) -> Pair:
         return self._replace(
             first=criterion.apply(self.first, self.observed_for),
             second=criterion.apply(self.second, self.observed_for),
@@ -113,7 +113,7 @@ def compare(pairs: Sequence[Pair]) -> list[Compared]:
     """Return a row per class, and a last row with an empty label for all classes together."""
     classes = sorted({event.label for pair in pairs for event in (*pair.first, *pair.second)})
     tallies = [metrics.tally(*pair[:2], classes, pair.observed) for pair in pairs]
-    total = metrics.Tally(*(sum(parts) for parts in zip(*tallies, strict=True)))
+    total = metrics.Tally._make(sum(parts) for parts in zip(*tallies, strict=True))
     rows = []
     for label in (*classes, ""):
         indices = [index for index, name in enumerate(classes) if label in ("", name)]

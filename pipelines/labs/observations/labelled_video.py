@@ -137,12 +137,12 @@ def _encode(path: Path, frames: Iterable[TimedFrame], fps: float, progress: Prog
     with av.open(str(path.absolute()), "w", "mp4", {"movflags": "+faststart"}) as container:
         container.metadata["comment"] = LABELLED_SIGNATURE
         stream = container.add_stream("libx264", Fraction(fps).limit_denominator(1001))
-        encoder, pts = stream.codec_context, -1
+        encoder, pts = stream.cctx, -1
         encoder.options, encoder.colorspace = dict(ENCODER_OPTIONS), BT601
         encoder.time_base = stream.time_base = TIME_BASE
         for seconds, pixels in frames:
             if pts < 0:
-                stream.height, stream.width = pixels.shape[:2]
+                stream.cctx.height, stream.cctx.width = pixels.shape[:2]
             planes = np.asarray(cv2.cvtColor(pixels, cv2.COLOR_RGB2YUV_I420), np.uint8)
             frame = av.VideoFrame.from_numpy_buffer(planes, "yuv420p")
             frame.pts = pts = max(pts + 1, round(seconds / TIME_BASE))

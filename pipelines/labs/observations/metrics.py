@@ -67,7 +67,7 @@ def tally(
     return Tally(
         np.array([*map(seconds, true_spans)]),
         np.array([*map(seconds, detected_spans)]),
-        np.array([*map(seconds, map(shared, true_spans, detected_spans))]),
+        np.array([*map(seconds, map(shared, true_spans, detected_spans, strict=True))]),
         _counts(true, classes),
         _counts(detected, classes),
         _counts([true[index] for index, _ in right], classes),
@@ -80,7 +80,7 @@ def by_group(tallies: Iterable[Tally], groups: Iterable[str]) -> list[Tally]:
     """Sum the tallies of each group, since recordings of one animal are not independent."""
     sums: dict[str, Tally] = {}
     for one, group in zip(tallies, groups, strict=True):
-        sums[group] = Tally(*map(add, sums[group], one)) if group in sums else one
+        sums[group] = Tally(*map(add, sums[group], one, strict=True)) if group in sums else one
     return [*sums.values()]
 
 
@@ -118,7 +118,7 @@ def _list_ratios(tallies: Sequence[Tally]) -> list[DoubleArray]:
 
 def f1_by_class(tallies: Sequence[Tally]) -> tuple[DoubleArray, DoubleArray]:
     """Return per-class F1 by time and by event, in percent; NaN for classes without events."""
-    total = Tally(*(sum(parts) for parts in zip(*tallies, strict=True)))
+    total = Tally._make(sum(parts) for parts in zip(*tallies, strict=True))
     with np.errstate(invalid="ignore"):
         return (
             200 * total.right_seconds / (total.true_seconds + total.detected_seconds),

@@ -33,7 +33,7 @@ class ScoredRecording(NamedTuple):
         observations: Sequence[Observation],
         labels: Iterable[str],
         subjects: Sequence[str] = (),
-    ) -> "ScoredRecording":
+    ) -> ScoredRecording:
         """Combine a recording's observations, which are in seconds; see `tabulate_observed`."""
         return cls(
             observations[0].video,
@@ -56,7 +56,7 @@ class ScoredRecording(NamedTuple):
 
     def clipped(
         self, spans: Mapping[str, Sequence[Span]], sources: Sequence[Source]
-    ) -> "ScoredRecording":
+    ) -> ScoredRecording:
         """Keep, for each class, the time that is in `spans[class]` and that `sources` observed."""
         table = ObservedTable(
             row._replace(intervals=intervals)

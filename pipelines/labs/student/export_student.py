@@ -145,7 +145,7 @@ def onnx_graph(
 
 
 def measured(
-    config: ModelConfig, arrays: Arrays, right: "pd.Series[float]", clips: Sequence[Path]
+    config: ModelConfig, arrays: Arrays, right: pd.Series[float], clips: Sequence[Path]
 ) -> Measurement:
     model = Model(config, arrays)
     list(model.results(clips[:1], num_threads=1))  # warm-up

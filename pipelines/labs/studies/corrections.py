@@ -69,7 +69,7 @@ class Corrections(NamedTuple):
         before: set[str],
         after: set[str],
         detections: Iterable[Event] = (),
-    ) -> "Corrections":
+    ) -> Corrections:
         """Apply renamings to the original detections, so that a renaming is no correction.
 
         If one old name was replaced by several, each detection gets the name in use at its time.
@@ -77,7 +77,7 @@ class Corrections(NamedTuple):
         proposed, in_tables = self.proposed & self.events, self.events.union(detections)
         for event in self.rejected:
             names = after - before if getattr(event, column) in before - after else ()
-            renamed = {Event(**event._asdict() | {column: name}) for name in names}
+            renamed = {Event._make((event._asdict() | {column: name}).values()) for name in names}
             if len(renamed) > 1:
                 renamed &= in_tables
             proposed |= renamed or {event}

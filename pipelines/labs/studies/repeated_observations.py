@@ -165,7 +165,7 @@ def _compare(first: Observation, second: Observation, subject: str) -> set[Event
     if not (first.is_explicit or second.is_explicit or is_export):
         common = of_first & of_second - {""}
         for sides in (own, [part.with_events_of({subject, *common}) for part in (first, second)]):
-            pair = [*map(_with_common_marks, sides, (first, second))]
+            pair = [*map(_with_common_marks, sides, (first, second), strict=True)]
             if overlap := _find_repeated_time(pair, bouts, tolerance, are_focal_samples):
                 events = (event for event in own[0].events if event.label != NOTHING)
                 return {event for event in events if _is_inside(event, *overlap)}

@@ -145,7 +145,7 @@ class SearchTable:
             if path.resolve() != self.path.resolve()
         }
 
-    def continues(self, other: "SearchTable") -> bool:
+    def continues(self, other: SearchTable) -> bool:
         """Return whether `other` is an earlier round of this review, by checksum or by path."""
         # An earlier round must have fewer predecessors; a matching path or checksum is not enough.
         if len(other.sidecar.earlier) >= len(self.sidecar.earlier):
@@ -153,7 +153,7 @@ class SearchTable:
         paths = ((self.path.parent / name).resolve() for name in self.sidecar.earlier)
         return self.has_all_of(other) or other.path.resolve() in paths
 
-    def has_all_of(self, earlier: "SearchTable") -> bool:
+    def has_all_of(self, earlier: SearchTable) -> bool:
         return earlier.table.form.digest in self.sidecar.earlier.values()
 
     def digest_search(self, name: str) -> str:
@@ -203,11 +203,11 @@ class SearchTable:
                 cell = encode_classes({*searched, *inside} - {NOTHING})
                 rows[index] = Row(row.event, {**row.cells, CLASSES: cell})
 
-    def read_search(self) -> "SearchTable | None":
+    def read_search(self) -> SearchTable | None:
         """Return the search of a review, unless it is gone or unreadable."""
         return _read_search(self.path, self.sidecar.source)
 
-    def list_outdated(self, search: "SearchTable") -> list[str]:
+    def list_outdated(self, search: SearchTable) -> list[str]:
         """Return the recordings that a review lacks, or whose search has changed."""
         return [
             name
@@ -216,7 +216,7 @@ class SearchTable:
             or self.recordings[name].search_digest != search.digest_search(name)
         ]
 
-    def report_outdated(self, search: "SearchTable | None") -> list[str]:
+    def report_outdated(self, search: SearchTable | None) -> list[str]:
         if not search or not (names := self.list_outdated(search)):
             return []
         command = command_line(["motion", "label", search.path, "--table", self.path])

@@ -6,7 +6,7 @@ Shapes: A animals, F frames.
 import logging
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 
@@ -21,7 +21,6 @@ from pipelines.video.frame_times import FrameTimes
 
 log = logging.getLogger(__name__)
 
-Image = TypeVar("Image", bound=np.ndarray)
 
 # A crop's height in body lengths, and its minimum height in px.
 BODY_LENGTHS, MIN_HEIGHT_PX = 3.0, 24
@@ -35,7 +34,7 @@ class Box(NamedTuple):
     width: int
     height: int
 
-    def of(self, image: Image) -> Image:
+    def of[Image: np.ndarray](self, image: Image) -> Image:
         return image[self.top : self.top + self.height, self.left : self.left + self.width]  # type: ignore[return-value]
 
 

@@ -53,7 +53,7 @@ class _Rows(NamedTuple):
     frames: np.ndarray
     positions: FloatArray
 
-    def every(self, stride: int, burst_frames: int = 1) -> "_Rows":
+    def every(self, stride: int, burst_frames: int = 1) -> _Rows:
         """Keep every `stride`-th frame, and every `stride`-th burst of consecutive frames."""
         rows = (self.frames % stride == 0) | (self.frames // burst_frames % stride == 0)
         return _Rows(self.keypoint, self.animals[rows], self.frames[rows], self.positions[rows])

@@ -108,7 +108,7 @@ def share_on_motion(
         is_outside = np.ones_like(mask)
         for region in regions:
             is_outside[region] = False
-        background = mask[is_outside].sum() / max(1, is_outside.sum())
+        background = mask[is_outside].sum() / max(1, int(is_outside.sum()))
         has_motion = [
             mask[region].sum() >= max(MIN_CHANGED_PX, MIN_CONTRAST * background * mask[region].size)
             for region in regions

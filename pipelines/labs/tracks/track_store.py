@@ -170,7 +170,7 @@ def read_movement(file: h5py.File, request: Request) -> Tracks:
         wanted = ("individual", "time", "keypoint", "space")
         values = file[name][*(slice(None),) * axes.index("time"), rows]
         values = values.transpose([axes.index(axis) for axis in wanted if axis in axes])
-        return np.expand_dims(values, [n for n, axis in enumerate(wanted) if axis not in axes])
+        return np.expand_dims(values, tuple(n for n, axis in enumerate(wanted) if axis not in axes))
 
     log = _attribute(file["position"], "log")
     has_likelihoods = "shape" not in file and _attribute(file, "source_software") != "SLEAP"

@@ -28,7 +28,7 @@ def compare_with_previous(
     path, current = page.with_name(f".{page.stem}_tested.json"), msgspec.json.encode(tested)
     try:
         history = msgspec.json.decode(path.read_bytes(), type=list[Sequence[Tested]])
-    except (FileNotFoundError, msgspec.DecodeError):
+    except FileNotFoundError, msgspec.DecodeError:
         history = []
     # Compare as JSON: an empty default is (), which does not equal [].
     previous = msgspec.json.encode(history[-1] if history else None)

@@ -21,7 +21,7 @@ def since_last_time(page: Path, now: Score) -> str:
     path = page.with_name(f".{page.stem}_scores.json")
     try:
         scores = msgspec.json.decode(path.read_bytes(), type=list[Score])
-    except (FileNotFoundError, msgspec.DecodeError):
+    except FileNotFoundError, msgspec.DecodeError:
         scores = []
     if now not in scores[-1:]:
         scores = [*scores[-1:], now]

@@ -23,8 +23,8 @@ def film(tmp_path_factory):
     disc = np.hypot(rows - (HEIGHT - 1) / 2, columns - (WIDTH - 1) / 2) < RADIUS
     with av.open(str(path), "w") as container:
         stream = container.add_stream("mpeg4", rate=30)
-        stream.height, stream.width, stream.pix_fmt = HEIGHT, WIDTH, "yuv420p"
-        stream.bit_rate = 10**8
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = HEIGHT, WIDTH, "yuv420p"
+        stream.cctx.bit_rate = 10**8
         for number in range(16):
             frame = np.repeat((255 * disc * (number % 2)).astype(np.uint8)[..., None], 3, axis=2)
             container.mux(stream.encode(av.VideoFrame.from_ndarray(frame, format="rgb24")))

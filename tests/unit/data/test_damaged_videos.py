@@ -21,7 +21,7 @@ def write_video(path: Path) -> bytes:
     background = np.random.default_rng(0).integers(0, 120, (48, 64, 3), dtype=np.uint8)
     with av.open(str(path), "w") as container:
         stream = container.add_stream(container.default_video_codec, rate=25)
-        stream.height, stream.width, stream.pix_fmt = 48, 64, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 48, 64, "yuv420p"
         for left in range(0, 40, 2):
             frame = background.copy()
             frame[:, left : left + 4] = 255

@@ -120,7 +120,7 @@ def test_the_move_has_the_bits_of_one_parameter_after_the_other():
 
     follow(slow, online, 0.99)
 
-    assert all(map(torch.equal, slow.parameters(), expected))
+    assert all(map(torch.equal, slow.parameters(), expected, strict=True))
 
 
 ROWS = torch.randn(8, 3, generator=torch.Generator().manual_seed(0))

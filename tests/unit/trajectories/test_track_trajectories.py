@@ -16,8 +16,8 @@ from tests.unit.trajectories.conftest import moving_patch
 def write(path, frames, times=None, pix_fmt="yuv420p"):
     with av.open(str(path), "w", format="mp4" if times else "avi") as container:
         stream = container.add_stream("mpeg4" if pix_fmt == "yuv420p" else "ffv1", rate=25)
-        stream.height, stream.width = frames[0].shape[:2]
-        stream.pix_fmt = pix_fmt
+        stream.cctx.height, stream.cctx.width = frames[0].shape[:2]
+        stream.cctx.pix_fmt = pix_fmt
         for number, pixels in enumerate(frames):
             frame = av.VideoFrame.from_ndarray(pixels, format="rgb24")
             frame.pts = number if times is None else times[number]

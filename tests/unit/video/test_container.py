@@ -171,7 +171,7 @@ def jpeg(height: int, width: int) -> bytes:
     target = io.BytesIO()
     with av.open(target, "w", format="mjpeg") as container:
         stream = container.add_stream("mjpeg", rate=25)
-        stream.height, stream.width, stream.pix_fmt = height, width, "yuvj420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = height, width, "yuvj420p"
         frame = av.VideoFrame.from_ndarray(np.zeros((height, width, 3), np.uint8))
         container.mux(stream.encode(frame))
         container.mux(stream.encode())
@@ -194,7 +194,7 @@ def test_frames_that_an_avi_shows_again_are_frames(tmp_path):
     path, times = tmp_path / "x.avi", [0, 1, 6, 7, 19]
     with av.open(str(path), "w") as container:
         stream = container.add_stream("mjpeg", rate=10)
-        stream.height, stream.width, stream.pix_fmt = 24, 32, "yuvj420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 24, 32, "yuvj420p"
         for time in times:
             frame = av.VideoFrame.from_ndarray(np.full((24, 32, 3), 10 * time, np.uint8))
             frame.pts, frame.time_base = time, Fraction(1, 10)
@@ -214,7 +214,7 @@ def test_sound_may_last_longer_than_the_video(tmp_path, read, share):
     path = tmp_path / "x.mkv"
     with av.open(str(path), "w") as container:
         video, sound = container.add_stream("mpeg4", rate=10), container.add_stream("pcm_s16le")
-        video.height, video.width, video.pix_fmt = 48, 64, "yuv420p"
+        video.cctx.height, video.cctx.width, video.cctx.pix_fmt = 48, 64, "yuv420p"
         for number in range(30):
             samples = av.AudioFrame(format="s16", layout="stereo", samples=4800)
             samples.sample_rate, samples.pts = 48000, number * 4800
@@ -245,8 +245,8 @@ def test_uneven_times_do_not_change_the_frame_rate(tmp_path, name, pause):
     times[30:] = [time + 1000 * pause for time in times[30:]]
     with av.open(str(path), "w") as container:
         stream = container.add_stream("mpeg4", rate=30)
-        stream.height, stream.width, stream.pix_fmt = 48, 64, "yuv420p"
-        stream.codec_context.time_base = stream.time_base = Fraction(1, 1000)
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 48, 64, "yuv420p"
+        stream.cctx.time_base = stream.time_base = Fraction(1, 1000)
         for time in times:
             frame = av.VideoFrame.from_ndarray(np.zeros((48, 64, 3), np.uint8))
             frame.pts, frame.time_base = time, Fraction(1, 1000)

@@ -23,7 +23,7 @@ def write_colours(path: Path, rotation: int = 0) -> Path:
     picture[:, 32:, 2] = 255
     with av.open(str(path), "w") as container:
         stream = container.add_stream("mpeg4", rate=10)
-        stream.height, stream.width, stream.pix_fmt = 48, 64, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 48, 64, "yuv420p"
         if rotation:
             stream.set_display_rotation(rotation)
         for _ in range(4):
@@ -79,8 +79,8 @@ def test_each_frame_comes_with_its_time(tmp_path):
     path, times = tmp_path / "a.mkv", [0, 40, 120, 1500, 1533]
     with av.open(str(path), "w") as container:
         stream = container.add_stream("mpeg4", rate=25)
-        stream.height, stream.width, stream.pix_fmt = 48, 64, "yuv420p"
-        stream.codec_context.time_base = stream.time_base = Fraction(1, 1000)
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 48, 64, "yuv420p"
+        stream.cctx.time_base = stream.time_base = Fraction(1, 1000)
         for number, time in enumerate(times):
             grey = np.full((48, 64, 3), 40 * number, np.uint8)
             frame = av.VideoFrame.from_ndarray(grey)

@@ -25,7 +25,7 @@ def video(tmp_path):
 
 
 def with_b_frames(stream):
-    stream.codec_context.max_b_frames = 2
+    stream.cctx.max_b_frames = 2
 
 
 @pytest.mark.parametrize("seed", range(2))

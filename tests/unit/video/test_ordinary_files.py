@@ -99,7 +99,7 @@ def test_times_go_on_where_recordings_were_joined(tmp_path, name):
 def test_the_cover_picture_is_not_the_film(tmp_path):
     path = add_cover(write_film(tmp_path / "a.mp4", greys(30)))
     with av.open(str(path)) as file:
-        assert [stream.width for stream in file.streams.video] == [100, 64]
+        assert [stream.cctx.width for stream in file.streams.video] == [100, 64]
 
     check(path, 2 * np.arange(30), fps=10)
 

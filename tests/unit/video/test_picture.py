@@ -73,7 +73,7 @@ def test_every_point_goes_where_the_matrix_says(degrees, error, is_mirrored, sca
 )
 def test_pixels_need_not_be_square(tmp_path, aspect, width):
     def stretch(film):
-        film.codec_context.sample_aspect_ratio = Fraction(aspect)
+        film.cctx.sample_aspect_ratio = Fraction(aspect)
 
     # A circle as DV stores it.
     rows, columns = np.mgrid[:576, :720]
@@ -107,7 +107,7 @@ def test_colours_are_those_of_the_videos_standard(tmp_path, size, tag, is_hd):
 
     def set_tag(film):
         if tag is not None:
-            film.codec_context.colorspace = tag
+            film.cctx.colorspace = tag
 
     path = write_film(
         tmp_path / "a.mkv", [np.concatenate(planes).round().astype(np.uint8)] * 2, set_up=set_tag

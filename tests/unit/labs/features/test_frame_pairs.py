@@ -60,8 +60,8 @@ def write(path, timestamps, shown):
     rng, rate = np.random.default_rng(0), round(1 / np.median(np.diff(timestamps)))
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate, {"preset": "ultrafast", "crf": "10"})
-        stream.width, stream.height = 128, 96
-        stream.codec_context.time_base = time_base = Fraction(1, 3000)
+        stream.cctx.width, stream.cctx.height = 128, 96
+        stream.cctx.time_base = time_base = Fraction(1, 3000)
         for timestamp, seconds in zip(timestamps, shown, strict=True):
             stripes = 120 + 70 * np.sin((np.arange(128) - 8 * seconds) / 4)
             image = (stripes + rng.random((96, 128))).astype(np.uint8)
@@ -153,7 +153,7 @@ def test_repeats_are_those_of_a_literal_loop(seed):
         for number in range(first + 1, last)
     }
 
-    kept = without_repeats(map(Frame, times, changes, range(60)))
+    kept = without_repeats(map(Frame, times, changes, range(60), strict=False))
 
     assert [frame.content for frame in kept] == sorted({*range(60)} - repeats)
 

@@ -25,7 +25,7 @@ def video(tmp_path_factory):
     block = rng.integers(130, 255, (4, 4, 1), np.uint8).repeat(3, 0).repeat(3, 1)
     with av.open(str(path), "w") as container:
         stream = container.add_stream("ffv1", rate=FPS)
-        stream.height, stream.width, stream.pix_fmt = 120, 160, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 120, 160, "yuv420p"
         for number in range(NUM_FRAMES):
             frame = ground.copy()
             for left, top in corners(number).values():

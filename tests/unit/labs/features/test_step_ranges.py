@@ -37,7 +37,7 @@ def write(path):
     ground = ground.repeat(4, 0).repeat(4, 1)
     with av.open(str(path), "w") as container:
         stream = container.add_stream(codec, rate=FPS, options=options)
-        stream.height, stream.width, stream.pix_fmt = 48, 64, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 48, 64, "yuv420p"
         for stamp in stamps:
             frame = av.VideoFrame.from_ndarray(np.roll(ground, stamp, 1)[:, :64].copy(), "rgb24")
             frame.pts, frame.time_base = stamp, Fraction(1, FPS)
@@ -80,7 +80,7 @@ def write_cage(path):
     rng = np.random.default_rng(0)
     with av.open(str(path), "w") as container:
         stream = container.add_stream("ffv1", rate=10)
-        stream.height, stream.width, stream.pix_fmt = 126, 168, "gray"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 126, 168, "gray"
         for number in range(80):
             pixels = rng.integers(100, 104, (126, 168), np.uint8) + number // 7
             pixels[56, 84] += 40 * (number > 55)

@@ -20,7 +20,7 @@ def write_clip(path, direction, seconds=1):
     path.parent.mkdir(exist_ok=True, parents=True)
     with av.open(str(path), "w") as container:
         stream = container.add_stream("mpeg4", rate=10)
-        stream.height, stream.width, stream.pix_fmt = 60, 80, "yuv420p"
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = 60, 80, "yuv420p"
         for number in range(10 * seconds):
             frame, place = noise.copy(), 3 * (number % 12)
             down, right = (place, 20) if direction == "down" else (20, place)

@@ -19,8 +19,8 @@ def write(path, times, codec="libx264", rate=30, size=(48, 64)):
     image = cv2.resize(image, size[::-1])
     with av.open(str(path), "w") as container:
         stream = container.add_stream(codec, rate=rate)
-        stream.height, stream.width = size
-        stream.pix_fmt = "yuvj420p" if codec == "mjpeg" else "yuv420p"
+        stream.cctx.height, stream.cctx.width = size
+        stream.cctx.pix_fmt = "yuvj420p" if codec == "mjpeg" else "yuv420p"
         for number, seconds in enumerate(times):
             frame = av.VideoFrame.from_ndarray(np.roll(image, number, 1), format="rgb24")
             frame.pts, frame.time_base = round(1000 * seconds), Fraction(1, 1000)

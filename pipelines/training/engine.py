@@ -71,15 +71,13 @@ class CheckpointFolder:
 
         If `content` is empty, the paths, sizes and mtimes of `inputs` are hashed instead.
         """
-        text = "".join(f"{key}={identity[key]};" for key in ("module", "code", "config", "seed"))
+        text = "".join(f"{key}={identity[key]};" for key in ("code", "config", "seed"))
         text = without_former_values(text) + identity.get("own_code", "")
-        by_content = root / digest_of(f"{text}{content}".encode())[:16]
-        for path in inputs:
+        text += content
+        for path in () if content else inputs:
             text += ":".join(map(str, [path, *size_and_time(path)])) + ";"
         self.folder = root / digest_of(text.encode())[:16]
-        if content:
-            adopt_folder(self.folder, by_content)
-            self.folder = by_content
+        adopt_folder(self.folder, identity["code"], text)
         self.path = self.folder / "last.pt"
 
     def load(self) -> dict[str, Any] | None:

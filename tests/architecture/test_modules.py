@@ -2,6 +2,7 @@
 
 import ast
 import re
+from collections import Counter
 from functools import cache
 from graphlib import TopologicalSorter
 from pathlib import Path
@@ -62,6 +63,11 @@ def test_planning_has_no_import_cycle():
     graph = {name: imported(modules()[name]) & names for name in names}
     # A cycle raises CycleError; imports under TYPE_CHECKING count.
     assert {*TopologicalSorter(graph).static_order()} == names
+
+
+def test_a_commands_name_identifies_its_module():
+    counts = Counter(name.rpartition(".")[2] for name in modules())
+    assert [name for name in commands() if counts[name.rpartition(".")[2]] > 1] == []
 
 
 def test_no_command_imports_itself():

@@ -446,7 +446,7 @@ def test_a_finished_run_leaves_nothing(folder):
     assert folder.load() is None
 
 
-@pytest.mark.parametrize("key", ["module", "code", "config", "seed"])
+@pytest.mark.parametrize("key", ["code", "config", "seed"])
 def test_another_run_never_meets_the_state(folder, tmp_path, inputs, key):
     folder.save(STATE)
 
@@ -456,10 +456,11 @@ def test_another_run_never_meets_the_state(folder, tmp_path, inputs, key):
     )
 
 
-def test_another_commit_with_the_same_code_does(folder, tmp_path, inputs):
+@pytest.mark.parametrize("key", ["git", "module"])
+def test_another_commit_or_a_moved_command_does(folder, tmp_path, inputs, key):
     folder.save(STATE)
 
-    same = CheckpointFolder(tmp_path / "state", {**CHECKPOINT_IDENTITY, "git": "def+"}, inputs)
+    same = CheckpointFolder(tmp_path / "state", {**CHECKPOINT_IDENTITY, key: "other"}, inputs)
     assert_is_saved_state(same.load())
 
 

@@ -42,7 +42,7 @@ setup(
     package_dir={f"pipelines.{name}": name for name in FOLDERS},
     # Templates and tables are stored beside the modules that read them.
     package_data={
-        "pipelines": ["README.md", "*/*", "labs/*/*"],
+        "pipelines": ["README.md", "*/*", "*/*/*"],
         **{f"pipelines.{name}": ["**/*"] for name in FOLDERS},
     },
     options={"build": {"build_base": BUILD.name}},

@@ -10,11 +10,22 @@ from concurrent.futures import ProcessPoolExecutor
 
 # One process for each list. Libraries import some of these only on first use.
 MODULES = (
-    ["pipelines.training.finetune", "pipelines.evaluation.test_model", "torch._dynamo"],
+    [
+        "pipelines.papers.training.finetune",
+        "pipelines.papers.evaluation.test_model",
+        "torch._dynamo",
+    ],
     [
         *("snakemake.cli", "snakemake.workflow", "pipelines.runner.snakemake_run"),
-        *("pipelines.cli.main", "pipelines.flow.tvl1", "pipelines.clustering.fit_clusters"),
-        *("pipelines.labs.classifiers.learn_classifiers", "pipelines.reports.build_table5_page"),
+        *(
+            "pipelines.cli.main",
+            "pipelines.features.flow.tvl1",
+            "pipelines.features.clustering.fit_clusters",
+        ),
+        *(
+            "pipelines.labs.classifiers.learn_classifiers",
+            "pipelines.papers.tables.build_table5_page",
+        ),
         "matplotlib.pyplot",
     ],
 )

@@ -3,10 +3,10 @@
 import torch
 from torch import nn
 
-from pipelines.flow.edge_store import EdgeStore
-from pipelines.flow.extract_flow import FlowStore
+from pipelines.features.flow.edge_store import EdgeStore
+from pipelines.features.flow.extract_flow import FlowStore
 from pipelines.models.heads import build_classifier
-from pipelines.training.distributed import gather_rows
+from pipelines.papers.training.distributed import gather_rows
 from pipelines.video.frame_store import FrameStore
 
 __all__ = ["EdgeStore", "FlowStore", "FrameStore", "build_backbone", "gather_rows"]

@@ -19,7 +19,7 @@ rule extract_images:
         settings=settings_of(artifacts.extract_images),
         root=root,
     shell:
-        "python -m pipelines.artifacts.extract_images {params.settings} --videos {input.videos}"
+        "python -m pipelines.features.artifacts.extract_images {params.settings} --videos {input.videos}"
         " --root={params.root:q} --out {output.out} --skipped {output.skipped}"
 
 
@@ -41,5 +41,5 @@ rule index_artifact:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.artifacts.index_artifact {input.settings} --stored {input.stored}"
+        "python -m pipelines.features.artifacts.index_artifact {input.settings} --stored {input.stored}"
         " --skipped-tables {input.skipped_tables} --out {output.out} --skipped {output.skipped}"

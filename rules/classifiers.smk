@@ -30,7 +30,7 @@ rule describe_motion:
     resources:
         **SHARD,
     shell:
-        "python -m pipelines.labs.features.describe_motion {input.settings} --videos {input.videos}"
+        "python -m pipelines.features.describe_motion {input.settings} --videos {input.videos}"
         " --out {output.out} --skipped {output.skipped} --threads {threads}"
 
 
@@ -68,7 +68,7 @@ rule fetch_encoder:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.labs.features.fetch_encoder {input.settings} --out {output.out}"
+        "python -m pipelines.features.fetch_encoder {input.settings} --out {output.out}"
 
 
 rule describe_looks:
@@ -89,7 +89,7 @@ rule describe_looks:
     resources:
         **SHARD,
     shell:
-        "python -m pipelines.labs.features.describe_looks {input.settings} --videos {input.videos}"
+        "python -m pipelines.features.describe_looks {input.settings} --videos {input.videos}"
         " --encoder {input.encoder} --out {output.out} --skipped {output.skipped}"
         " --threads {threads}"
 
@@ -112,7 +112,7 @@ rule encode_videos:
     resources:
         **growing(mem_mb=8000, runtime=1440, gpus=1),
     shell:
-        "python -m pipelines.labs.features.encode_videos {input.settings} --videos {input.videos}"
+        "python -m pipelines.features.encode_videos {input.settings} --videos {input.videos}"
         " --out {output.out} --skipped {output.skipped}"
 
 
@@ -189,6 +189,6 @@ rule classify_vectors:
     params:
         settings=settings_of(classifiers.classify_vectors),
     shell:
-        "python -m pipelines.evaluation.classify_vectors {params.settings}"
+        "python -m pipelines.papers.evaluation.classify_vectors {params.settings}"
         " --manifest {input.manifest} --index {input.index} --vectors {input.vectors}"
         " --out {output.out}"

@@ -1,7 +1,7 @@
 # Definitions shared by all rules.
 #
 # `settings_of(FUNCTION)` is a JSON file with a job's settings, which that function in
-# pipelines/plan/ computes from the configuration.
+# pipelines/runner/plan/ computes from the configuration.
 #
 # - `{stage}` in an output is a content hash of these settings and of the upstream stages, so other
 #   settings give another folder. Within a folder, a job runs again only if an input file is newer.
@@ -36,11 +36,11 @@ except ModuleNotFoundError as error:
     )
     raise SystemExit(1) from None
 
-from pipelines.costs import loader_memory, loader_workers, planned_work, table_jobs
-from pipelines.costs.hardware import count_workers
+from pipelines.runner.costs import loader_memory, loader_workers, planned_work, table_jobs
+from pipelines.runner.costs.hardware import count_workers
 from pipelines.io.provenance import project_folder, results_version
-from pipelines.plan import classifiers, data, evaluation, events, figures, flow, inference
-from pipelines.plan import (
+from pipelines.runner.plan import classifiers, data, evaluation, events, figures, flow, inference
+from pipelines.runner.plan import (
     artifacts,
     downloads,
     exports,
@@ -57,9 +57,9 @@ from pipelines.plan import (
     video,
     web_pages,
 )
-from pipelines.plan.plan import Plan
-from pipelines.plan.rules import Rules, stop, stopping, wildcard_patterns
-from pipelines.plan.table_targets import table_targets
+from pipelines.runner.plan.plan import Plan
+from pipelines.runner.plan.rules import Rules, stop, stopping, wildcard_patterns
+from pipelines.runner.plan.table_targets import table_targets
 from pipelines.runner.configuration import read_configuration
 from pipelines.settings.load import read_settings
 

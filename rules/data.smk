@@ -13,7 +13,7 @@ rule generate_demo:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.data.generate_demo {input.settings}"
+        "python -m pipelines.video.datasets.generate_demo {input.settings}"
         " --annotations {output.annotations} --threads {threads}"
 
 
@@ -31,7 +31,7 @@ rule generate_action_demo:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.data.generate_action_demo {input.settings} --report {output.report}"
+        "python -m pipelines.video.datasets.generate_action_demo {input.settings} --report {output.report}"
 
 
 rule list_action_boxes:
@@ -49,7 +49,7 @@ rule list_action_boxes:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.data.list_action_boxes {input.settings} --out {output.out}"
+        "python -m pipelines.runner.datasets.list_action_boxes {input.settings} --out {output.out}"
 
 
 rule build_manifest:
@@ -70,7 +70,7 @@ rule build_manifest:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.data.build_manifest {input.settings} --probed {input.probed}"
+        "python -m pipelines.runner.datasets.build_manifest {input.settings} --probed {input.probed}"
         " --problem-tables {input.problem_tables} --out {output.out} --problems {output.problems}"
         " --report {output.report}"
 
@@ -91,7 +91,7 @@ rule select_split:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.data.select_split {input.settings} --probed {input.probed}"
+        "python -m pipelines.runner.datasets.select_split {input.settings} --probed {input.probed}"
         " --problem-tables {input.problem_tables} --out {output.out}"
 
 
@@ -113,7 +113,7 @@ rule extract_thumbnails:
         version=results_version("extract_thumbnails"),
         root=root,
     shell:
-        "python -m pipelines.data.extract_thumbnails --videos {input.videos}"
+        "python -m pipelines.video.datasets.extract_thumbnails --videos {input.videos}"
         " --frames {input.frames} --root={params.root:q} --out {output.out}"
 
 
@@ -134,7 +134,7 @@ rule extract_test_thumbnails:
         version=results_version("extract_test_thumbnails"),
         root=root,
     shell:
-        "python -m pipelines.data.extract_test_thumbnails --manifest {input.manifest}"
+        "python -m pipelines.video.datasets.extract_test_thumbnails --manifest {input.manifest}"
         " --split {wildcards.split} --root={params.root:q} --out {output.out}"
 
 
@@ -155,7 +155,7 @@ rule select_source:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.data.select_source {input.settings} --manifests {input.manifests}"
+        "python -m pipelines.video.datasets.select_source {input.settings} --manifests {input.manifests}"
         " --tested {input.tested} --test-thumbnails {input.test_thumbnails}"
         " --thumbnails {input.thumbnails} --out {output.out}"
 
@@ -178,7 +178,7 @@ rule select_unscreened:
         parts=computed(data.unscreened_parts),
         withheld=computed(data.withheld_list),
     shell:
-        "python -m pipelines.data.select_unscreened --parts={params.parts:q}"
+        "python -m pipelines.video.datasets.select_unscreened --parts={params.parts:q}"
         " --withheld {params.withheld} --manifests {input.manifests} --out {output.out}"
 
 
@@ -200,5 +200,5 @@ rule report_overlap:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.data.report_overlap {input.settings} --target {input.target}"
+        "python -m pipelines.video.datasets.report_overlap {input.settings} --target {input.target}"
         " --sources {input.sources} --out {output.out}"

@@ -25,7 +25,7 @@ rule finetune:
         settings=settings_of(evaluation.finetune),
         torchrun=torchrun,
     shell:
-        "python {params.torchrun} -m pipelines.training.finetune {params.settings}"
+        "python {params.torchrun} -m pipelines.papers.training.finetune {params.settings}"
         " --index {input.index} --frames {input.frames} --flow {input.flow}"
         " --manifest {input.manifest} --init-from {input.init_from} --teacher {input.teacher}"
         " --out {output.out} --history {output.history}"
@@ -53,7 +53,7 @@ rule test_model:
     params:
         settings=settings_of(evaluation.test_model),
     shell:
-        "python -m pipelines.evaluation.test_model {params.settings} --index {input.index}"
+        "python -m pipelines.papers.evaluation.test_model {params.settings} --index {input.index}"
         " --frames {input.frames} --flow {input.flow} --manifest {input.manifest}"
         " --model {input.model} --out {output.out}"
 
@@ -78,7 +78,7 @@ rule retrieve:
     params:
         settings=settings_of(evaluation.retrieve),
     shell:
-        "python -m pipelines.evaluation.retrieve {params.settings} --index {input.index}"
+        "python -m pipelines.papers.evaluation.retrieve {params.settings} --index {input.index}"
         " --frames {input.frames} --manifest {input.manifest} --init-from {input.init_from}"
         " --out {output.out}"
 
@@ -106,7 +106,7 @@ rule finetune_detector:
         settings=settings_of(evaluation.finetune_detector),
         torchrun=torchrun,
     shell:
-        "python {params.torchrun} -m pipelines.action_boxes.finetune_detector {params.settings}"
+        "python {params.torchrun} -m pipelines.papers.action_boxes.finetune_detector {params.settings}"
         " --index {input.index} --frames {input.frames} --manifest {input.manifest}"
         " --boxes {input.boxes} --init-from {input.init_from} --out {output.out}"
         " --history {output.history}"
@@ -134,6 +134,6 @@ rule detect_actions:
     params:
         settings=settings_of(evaluation.detect_actions),
     shell:
-        "python -m pipelines.action_boxes.detect_actions {params.settings} --index {input.index}"
+        "python -m pipelines.papers.action_boxes.detect_actions {params.settings} --index {input.index}"
         " --frames {input.frames} --manifest {input.manifest} --annotated {input.annotated}"
         " --model {input.model} --out {output.out}"

@@ -19,7 +19,7 @@ rule draw_motion:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.figures.draw_motion {input.settings:q} --videos {input.videos}"
+        "python -m pipelines.papers.figures.draw_motion {input.settings:q} --videos {input.videos}"
         " --png {output.png:q} --svg {output.svg:q}"
 
 
@@ -38,7 +38,7 @@ rule draw_training:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.figures.draw_training {input.settings:q} --history {input.history}"
+        "python -m pipelines.papers.figures.draw_training {input.settings:q} --history {input.history}"
         " --png {output.png:q} --svg {output.svg:q}"
 
 
@@ -57,7 +57,7 @@ rule draw_classes:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.figures.draw_classes {input.settings} --png {output.png:q}"
+        "python -m pipelines.papers.figures.draw_classes {input.settings} --png {output.png:q}"
         " --svg {output.svg:q}"
 
 
@@ -84,7 +84,7 @@ rule draw_clusters:
     resources:
         **NETWORK,
     shell:
-        "python -m pipelines.figures.draw_clusters {input.settings} --index {input.index}"
+        "python -m pipelines.papers.figures.draw_clusters {input.settings} --index {input.index}"
         " --frames {input.frames} --source {input.source} --model {input.model}"
         " --png {output.png:q} --svg {output.svg:q}"
 
@@ -125,7 +125,7 @@ rule draw_learned_clusters:
     resources:
         **growing(NETWORK_MB, 720, gpus=1, has_loader=True, vectors_mb=learned_clusters_mb),
     shell:
-        "python -m pipelines.figures.draw_learned_clusters {input.settings} --index {input.index}"
+        "python -m pipelines.papers.figures.draw_learned_clusters {input.settings} --index {input.index}"
         " --frames {input.frames} --source {input.source} --model {input.model}"
         " --assignments {input.assignments} --vectors {input.vectors}"
         " --png {output.png:q} --svg {output.svg:q}"
@@ -146,7 +146,7 @@ rule draw_table_curves:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.figures.draw_table_curves {input.settings} --table {input.table}"
+        "python -m pipelines.papers.figures.draw_table_curves {input.settings} --table {input.table}"
         " --png {output.png:q} --svg {output.svg:q}"
 
 
@@ -165,7 +165,7 @@ rule draw_claims:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.figures.draw_claims {input.settings} --table {input.table}"
+        "python -m pipelines.papers.figures.draw_claims {input.settings} --table {input.table}"
         " --png {output.png:q} --svg {output.svg:q}"
 
 
@@ -191,7 +191,7 @@ rule draw_attention:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.figures.draw_attention {input.settings} --index {input.index}"
+        "python -m pipelines.papers.figures.draw_attention {input.settings} --index {input.index}"
         " --frames {input.frames} --models {input.models} --predictions {input.predictions}"
         " --png {output.png:q} --svg {output.svg:q}"
 
@@ -219,7 +219,7 @@ rule draw_pretext:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.figures.draw_pretext {input.settings} --index {input.index}"
+        "python -m pipelines.papers.figures.draw_pretext {input.settings} --index {input.index}"
         " --frames {input.frames} --flow {input.flow} --source {input.source} --model {input.model}"
         " --png {output.png:q} --svg {output.svg:q}"
 
@@ -248,6 +248,6 @@ rule draw_retrieval:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.figures.draw_retrieval {input.settings} --index {input.index}"
+        "python -m pipelines.papers.figures.draw_retrieval {input.settings} --index {input.index}"
         " --frames {input.frames} --retrieved {input.retrieved} --png {output.png:q}"
         " --svg {output.svg:q}"

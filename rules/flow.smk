@@ -20,7 +20,7 @@ rule extract_flow:
         settings=settings_of(flow.extract_flow),
         root=root,
     shell:
-        "python -m pipelines.flow.extract_flow {params.settings} --frames {input.frames}"
+        "python -m pipelines.features.flow.extract_flow {params.settings} --frames {input.frames}"
         " --videos {input.videos} --root={params.root:q} --out {output.out}"
 
 
@@ -40,7 +40,7 @@ rule export_flow:
     params:
         settings=settings_of(flow.export_flow),
     shell:
-        "python -m pipelines.flow.export_flow {params.settings} --flow {input.flow}"
+        "python -m pipelines.features.flow.export_flow {params.settings} --flow {input.flow}"
         " --out {output.out}"
 
 
@@ -67,7 +67,7 @@ rule extract_edges:
         settings=settings_of(flow.extract_edges),
         root=root,
     shell:
-        "python -m pipelines.flow.extract_edges {params.settings} --frames {input.frames}"
+        "python -m pipelines.features.flow.extract_edges {params.settings} --frames {input.frames}"
         " --videos {input.videos} --root={params.root:q} --out {output.out}"
         " --skipped {output.skipped}"
 
@@ -89,5 +89,5 @@ rule index_edges:
     params:
         version=results_version("index_edges"),
     shell:
-        "python -m pipelines.flow.index_edges --shards {input.shards}"
+        "python -m pipelines.features.flow.index_edges --shards {input.shards}"
         " --skipped-tables {input.skipped_tables} --out {output.out} --skipped {output.skipped}"

@@ -36,7 +36,7 @@ rule pretrain:
         torchrun=torchrun,
         monitor=uncompared(monitor.monitor_files),
     shell:
-        "python {params.torchrun} -m pipelines.pretraining.{params.command} {params.settings}"
+        "python {params.torchrun} -m pipelines.papers.pretraining.{params.command} {params.settings}"
         " --index {input.index} --frames {input.frames} --flow {input.flow} --edges {input.edges}"
         " --source {input.source} --init-from {input.init_from} --assignments {input.assignments}"
         " --vectors {input.vectors} --watched-manifest {params.monitor[watched_manifest]}"
@@ -63,7 +63,7 @@ rule export_network:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.pretraining.export_network {input.settings} --model {input.model}"
+        "python -m pipelines.papers.pretraining.export_network {input.settings} --model {input.model}"
         " --out {output.out} --frames-file {output.frames_file} --card {output.card}"
 
 
@@ -86,7 +86,7 @@ rule record_pretraining:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.pretraining.record_pretraining {input.settings} --model {input.model}"
+        "python -m pipelines.papers.pretraining.record_pretraining {input.settings} --model {input.model}"
         " --curve {input.curve} --source-list {input.source_list} --manifests {input.manifests}"
         " --labelled {input.labelled} --out {output.out} --curve-file {output.curve_file}"
 
@@ -106,7 +106,7 @@ rule fetch_image_network:
     params:
         settings=settings_of(pretraining.fetch_image_network),
     shell:
-        "python -m pipelines.pretraining.fetch_image_network {params.settings} --out {output.out}"
+        "python -m pipelines.papers.pretraining.fetch_image_network {params.settings} --out {output.out}"
 
 
 rule encode_frames:
@@ -129,7 +129,7 @@ rule encode_frames:
         settings=settings_of(pretraining.encode_frames),
         root=root,
     shell:
-        "python -m pipelines.pretraining.encode_frames {params.settings} --videos {input.videos}"
+        "python -m pipelines.papers.pretraining.encode_frames {params.settings} --videos {input.videos}"
         " --root={params.root:q} --network {input.network} --out {output.out}"
         " --skipped {output.skipped}"
 
@@ -149,7 +149,7 @@ rule fetch_weights:
     params:
         version=results_version("fetch_weights"),
     shell:
-        "python -m pipelines.pretraining.fetch_weights --name {wildcards.published}"
+        "python -m pipelines.papers.pretraining.fetch_weights --name {wildcards.published}"
         " --need {wildcards.need} --out {output.out}"
 
 
@@ -169,4 +169,4 @@ rule import_weights:
     params:
         settings=settings_of(pretraining.import_weights),
     shell:
-        "python -m pipelines.pretraining.import_weights {params.settings} --out {output.out}"
+        "python -m pipelines.papers.pretraining.import_weights {params.settings} --out {output.out}"

@@ -15,7 +15,7 @@ checkpoint compare_methods:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.tables.compare_methods {input.settings} --videos {input.videos}"
+        "python -m pipelines.papers.tables.compare_methods {input.settings} --videos {input.videos}"
         " --out {output.out}"
 
 
@@ -41,7 +41,7 @@ rule build_table:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.tables.build_table {input.settings} --overlap {input.overlap}"
+        "python -m pipelines.papers.tables.build_table {input.settings} --overlap {input.overlap}"
         " --out {output.out} --runs {output.runs} --markdown {output.markdown}"
         " --counts {output.counts}"
 
@@ -62,7 +62,7 @@ rule build_latex_table:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.tables.build_latex_table {input.settings} --table {input.table}"
+        "python -m pipelines.papers.tables.build_latex_table {input.settings} --table {input.table}"
         " --counts {input.counts} --overlap {input.overlap} --out {output.out}"
 
 
@@ -81,7 +81,7 @@ rule collect_tables:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.tables.collect_tables {input.settings} --tables {input.tables}"
+        "python -m pipelines.papers.tables.collect_tables {input.settings} --tables {input.tables}"
         " --out {output.out}"
 
 
@@ -101,7 +101,7 @@ rule build_summary:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.tables.build_summary {input.settings} --out {output.out}"
+        "python -m pipelines.papers.tables.build_summary {input.settings} --out {output.out}"
 
 
 rule render_page:
@@ -121,7 +121,7 @@ rule render_page:
     params:
         version=results_version("render_page"),
     shell:
-        "python -m pipelines.tables.render_page --markdown {input.markdown}"
+        "python -m pipelines.papers.tables.render_page --markdown {input.markdown}"
         " --figure {input.figure} --out {output.out}"
 
 
@@ -139,7 +139,7 @@ rule build_sweep:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.tables.build_sweep {input.settings} --out {output.out}"
+        "python -m pipelines.papers.tables.build_sweep {input.settings} --out {output.out}"
 
 
 rule build_plan:
@@ -156,5 +156,5 @@ rule build_plan:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.costs.build_plan {input.settings} --manifests {input.manifests}"
+        "python -m pipelines.runner.costs.build_plan {input.settings} --manifests {input.manifests}"
         " --out {output.out}"

@@ -26,7 +26,7 @@ rule train_teacher:
         settings=settings_of(training.train_teacher),
         torchrun=torchrun,
     shell:
-        "python {params.torchrun} -m pipelines.training.train_teacher {params.settings}"
+        "python {params.torchrun} -m pipelines.papers.training.train_teacher {params.settings}"
         " --index {input.index} --frames {input.frames} --flow {input.flow}"
         " --manifest {input.manifest} --init-from {input.init_from} --out {output.out}"
         " --history {output.history}"
@@ -52,7 +52,7 @@ rule extract_features:
     params:
         settings=settings_of(training.extract_features),
     shell:
-        "python -m pipelines.clustering.extract_features {params.settings} --model {input.model}"
+        "python -m pipelines.features.clustering.extract_features {params.settings} --model {input.model}"
         " --shard {input.shard} --out {output.out}"
 
 
@@ -75,7 +75,7 @@ rule fit_clusters:
     params:
         settings=settings_of(training.fit_clusters),
     shell:
-        "python -m pipelines.clustering.fit_clusters {params.settings} --features {input.features}"
+        "python -m pipelines.features.clustering.fit_clusters {params.settings} --features {input.features}"
         " --source {input.source} --out {output.out}"
 
 
@@ -101,7 +101,7 @@ rule assign_pseudolabels:
         settings=settings_of(training.fit_clusters),
         version=results_version("assign_pseudolabels"),
     shell:
-        "python -m pipelines.clustering.assign_pseudolabels {params.settings}"
+        "python -m pipelines.features.clustering.assign_pseudolabels {params.settings}"
         " --features {input.features} --source {input.source} --clusters {input.clusters}"
         " --out {output.out} --diagnostics {output.diagnostics}"
 
@@ -131,7 +131,7 @@ rule self_train:
         settings=settings_of(training.self_train),
         torchrun=torchrun,
     shell:
-        "python {params.torchrun} -m pipelines.training.self_train {params.settings}"
+        "python {params.torchrun} -m pipelines.papers.training.self_train {params.settings}"
         " --index {input.index} --frames {input.frames} --pseudolabels {input.pseudolabels}"
         " --init-from {input.init_from} --out {output.out} --history {output.history}"
 
@@ -160,7 +160,7 @@ rule distill_motion:
         settings=settings_of(training.distill_motion),
         torchrun=torchrun,
     shell:
-        "python {params.torchrun} -m pipelines.training.distill_motion {params.settings}"
+        "python {params.torchrun} -m pipelines.papers.training.distill_motion {params.settings}"
         " --index {input.index} --frames {input.frames} --flow {input.flow}"
         " --teacher {input.teacher} --source {input.source} --out {output.out}"
         " --history {output.history}"
@@ -188,6 +188,6 @@ rule train_supervised:
         settings=settings_of(training.train_supervised),
         torchrun=torchrun,
     shell:
-        "python {params.torchrun} -m pipelines.training.train_supervised {params.settings}"
+        "python {params.torchrun} -m pipelines.papers.training.train_supervised {params.settings}"
         " --index {input.index} --frames {input.frames} --source {input.source} --out {output.out}"
         " --history {output.history}"

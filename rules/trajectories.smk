@@ -24,7 +24,7 @@ rule detect_people:
         settings=settings_of(trajectories.detect_people),
         root=root,
     shell:
-        "python -m pipelines.trajectories.detect_people {params.settings} --videos {input.videos}"
+        "python -m pipelines.features.trajectories.detect_people {params.settings} --videos {input.videos}"
         " --root={params.root:q} --out {output.out} --skipped {output.skipped}"
 
 
@@ -49,7 +49,7 @@ rule track_trajectories:
         settings=settings_of(trajectories.track_trajectories),
         root=root,
     shell:
-        "python -m pipelines.trajectories.track_trajectories {params.settings}"
+        "python -m pipelines.features.trajectories.track_trajectories {params.settings}"
         " --videos {input.videos} --boxes {input.boxes} --root={params.root:q} --out {output.out}"
         " --skipped {output.skipped}"
 
@@ -73,7 +73,7 @@ rule index_tracks:
     params:
         version=results_version("index_tracks"),
     shell:
-        "python -m pipelines.trajectories.index_tracks --shards {input.shards}"
+        "python -m pipelines.features.trajectories.index_tracks --shards {input.shards}"
         " --skipped-tables {input.skipped_tables} --out {output.out} --skipped {output.skipped}"
 
 
@@ -100,7 +100,7 @@ rule sample_descriptors:
         settings=settings_of(trajectories.sample_descriptors),
         root=root,
     shell:
-        "python -m pipelines.trajectories.sample_descriptors {params.settings}"
+        "python -m pipelines.features.trajectories.sample_descriptors {params.settings}"
         " --videos {input.videos} --boxes {input.boxes} --stored-tracks {input.stored_tracks}"
         " --untracked {input.untracked} --source {input.source} --root={params.root:q}"
         " --out {output.out} --skipped {output.skipped}"
@@ -127,7 +127,7 @@ rule fit_encoder:
     params:
         settings=settings_of(trajectories.fit_encoder),
     shell:
-        "python -m pipelines.trajectories.fit_encoder {params.settings} --samples {input.samples}"
+        "python -m pipelines.features.trajectories.fit_encoder {params.settings} --samples {input.samples}"
         " --skipped-tables {input.skipped_tables} --out {output.out}"
 
 
@@ -154,7 +154,7 @@ rule encode_fisher:
         settings=settings_of(trajectories.encode_fisher),
         root=root,
     shell:
-        "python -m pipelines.trajectories.encode_fisher {params.settings} --videos {input.videos}"
+        "python -m pipelines.features.trajectories.encode_fisher {params.settings} --videos {input.videos}"
         " --boxes {input.boxes} --stored-tracks {input.stored_tracks} --untracked {input.untracked}"
         " --encoder {input.encoder} --root={params.root:q} --out {output.out}"
         " --skipped {output.skipped}"
@@ -184,6 +184,6 @@ rule cluster_vectors:
     params:
         settings=settings_of(trajectories.cluster_vectors),
     shell:
-        "python -m pipelines.clustering.cluster_vectors {params.settings}"
+        "python -m pipelines.features.clustering.cluster_vectors {params.settings}"
         " --vectors {input.vectors} --skipped-tables {input.skipped_tables} --source {input.source}"
         " --out {output.out} --assignments {output.assignments} --diagnostics {output.diagnostics}"

@@ -43,7 +43,7 @@ rule build_table5_page:
     resources:
         **QUICK,
     shell:
-        "python -m pipelines.reports.build_table5_page {input.settings} --table {input.table}"
+        "python -m pipelines.papers.tables.build_table5_page {input.settings} --table {input.table}"
         " --runs {input.runs} --counts {input.counts} --overlap {input.overlap}"
         " --out {output.out}"
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import cv2
 import numpy as np
 
-from pipelines.data.manifest import ProbedVideo
+from pipelines.video.datasets.manifest import ProbedVideo
 from pipelines.video.probe_videos import probe_file
 from pipelines.video.segments import frames_of, segment_ids
 from tests.films import write_film

@@ -19,7 +19,7 @@ from torch import nn
 from pipelines.models.backbones import BACKBONES, Backbone
 from pipelines.models.device import compile_backbones
 from pipelines.models.heads import build_classifier
-from pipelines.pretraining import (
+from pipelines.papers.pretraining import (
     pretrain_clip_order,
     pretrain_distinit,
     pretrain_instance_recognition,
@@ -29,16 +29,16 @@ from pipelines.pretraining import (
     pretrain_pseudo_labels,
     pretrain_stc,
 )
-from pipelines.pretraining.method import Context
+from pipelines.papers.pretraining.method import Context
+from pipelines.papers.training.clip_sources import open_clip_source
+from pipelines.papers.training.distributed import join, leave, rank
+from pipelines.papers.training.engine import CheckpointFolder, Run, train
+from pipelines.papers.training.optimizer import build_optimizer, in_steps
+from pipelines.papers.training.tasks import Batch
+from pipelines.papers.training.trainer import Training
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.pretraining import AnyRecipe
 from pipelines.settings.training import Precision
-from pipelines.training.clip_sources import open_clip_source
-from pipelines.training.distributed import join, leave, rank
-from pipelines.training.engine import CheckpointFolder, Run, train
-from pipelines.training.optimizer import build_optimizer, in_steps
-from pipelines.training.tasks import Batch
-from pipelines.training.trainer import Training
 from tests.commands import run_command
 from tests.tiny_dataset import CLIPS, RECIPE, TEST, TRAIN, image_teacher_files
 
@@ -189,7 +189,7 @@ def pretrain_with_and_without_watching(folder: Path) -> None:
     ]:
         with (
             patch.dict("os.environ", PIPELINE_KEPT_CHECKPOINTS=num_kept),
-            patch("pipelines.training.distributed.leave"),
+            patch("pipelines.papers.training.distributed.leave"),
         ):
             run_command(
                 pretrain_modist,

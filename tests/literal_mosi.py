@@ -4,8 +4,8 @@ import numpy as np
 import torch
 from torchvision.transforms import functional
 
-from pipelines.clips.colour import OPERATIONS, ORDERS, Colours, draw_colours
-from pipelines.pretraining.pretrain_mosi import (
+from pipelines.features.clips.colour import OPERATIONS, ORDERS, Colours, draw_colours
+from pipelines.papers.pretraining.pretrain_mosi import (
     COLOUR,
     PseudoMotion,
     crop_positions,

@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from pipelines.plan.plan import Plan
+from pipelines.runner.plan.plan import Plan
 from pipelines.settings.load import read_settings
 from tests.workflow.workspace import write_ucf101
 

@@ -5,16 +5,16 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pipelines.data.select_source import write_source
-from pipelines.trajectories import (
+from pipelines.features.trajectories import (
     encode_fisher,
     fit_encoder,
     sample_descriptors,
     track_trajectories,
 )
-from pipelines.trajectories.boxes_store import write_boxes
-from pipelines.trajectories.track_trajectories import TrackShardWriter
-from pipelines.trajectories.tracks import NUM_DESCRIPTORS, TrackBatch
+from pipelines.features.trajectories.boxes_store import write_boxes
+from pipelines.features.trajectories.track_trajectories import TrackShardWriter
+from pipelines.features.trajectories.tracks import NUM_DESCRIPTORS, TrackBatch
+from pipelines.video.datasets.select_source import write_source
 from pipelines.video.probed_files import ProbedFile, Problem, write_probed, write_problems
 from tests.commands import run_command
 
@@ -70,7 +70,7 @@ class Workspace:
     """Two shards of five videos; video 7 has no tracks, video 8 has NaN.
 
     Attributes:
-        kind: Where descriptors come from, see `pipelines.trajectories.track_trajectories`.
+        kind: Where descriptors come from, see `pipelines.features.trajectories.track_trajectories`.
     """
 
     def __init__(self, folder):

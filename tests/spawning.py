@@ -5,7 +5,7 @@ import pickle
 import pytest
 from torch.utils.data import DataLoader
 
-from pipelines.clips import loader as loader_module
+from pipelines.features.clips import loader as loader_module
 
 
 @pytest.fixture(autouse=True)

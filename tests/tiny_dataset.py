@@ -9,13 +9,13 @@ from typing import Any
 
 import numpy as np
 
-from pipelines.clustering.assign_pseudolabels import LabelledUnits, write_pseudolabels
-from pipelines.data.manifest import ProbedVideo, write_manifest
-from pipelines.data.select_source import write_source
-from pipelines.flow.extract_flow import FlowShardWriter
+from pipelines.features.clustering.assign_pseudolabels import LabelledUnits, write_pseudolabels
+from pipelines.features.flow.extract_flow import FlowShardWriter
 from pipelines.io.features_store import VideoFeatures, write_features
 from pipelines.io.parquet import write_rows
-from pipelines.pretraining import fetch_image_network
+from pipelines.papers.pretraining import fetch_image_network
+from pipelines.video.datasets.manifest import ProbedVideo, write_manifest
+from pipelines.video.datasets.select_source import write_source
 from pipelines.video.frame_store import IndexedVideo
 from tests.encoders import write_image_network
 from tests.shards import write_frame_shard

@@ -16,10 +16,9 @@ from torch import Tensor, nn
 from torch.distributed.elastic.multiprocessing.errors import record
 from torch.optim import SGD
 
-from pipelines.clips.clip_dataset import step_batches
+from pipelines.features.clips.clip_dataset import step_batches
 from pipelines.io.errors import DatasetError, PipelineError
-from pipelines.settings.training import OptimizerConfig, RecipeConfig, ScheduleConfig
-from pipelines.training.distributed import (
+from pipelines.papers.training.distributed import (
     FirstError,
     broadcast,
     data_parallel,
@@ -32,8 +31,9 @@ from pipelines.training.distributed import (
     rank,
     summed,
 )
-from pipelines.training.engine import CheckpointFolder, Run, mean_score, train
-from pipelines.training.tasks import Batch, Task
+from pipelines.papers.training.engine import CheckpointFolder, Run, mean_score, train
+from pipelines.papers.training.tasks import Batch, Task
+from pipelines.settings.training import OptimizerConfig, RecipeConfig, ScheduleConfig
 
 ROOT = Path(__file__).resolve().parents[1]
 CPU = torch.device("cpu")

@@ -13,7 +13,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from pipelines.flow.methods import build_flow
+from pipelines.features.flow.methods import build_flow
 from pipelines.settings.motion import FlowConfig, RaftParameters, Tvl1Parameters
 
 SCORES = Path(__file__).parents[1] / "scores/flow_methods.csv"

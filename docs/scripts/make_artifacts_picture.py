@@ -7,10 +7,10 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from docs.scripts.make_screenshots import PICTURES
-from pipelines.data.demo import plan_videos
-from pipelines.data.generate_demo import render_video
-from pipelines.figures import motion_rows, plotting
-from pipelines.flow.methods import build_flow
+from pipelines.features.flow.methods import build_flow
+from pipelines.features.reports import motion_rows
+from pipelines.features.trajectories.extraction import extract_trajectories
+from pipelines.papers.figures import plotting
 from pipelines.settings.datasets import DemoConfig
 from pipelines.settings.motion import (
     EdgeParameters,
@@ -18,7 +18,8 @@ from pipelines.settings.motion import (
     RaftParameters,
     TrajectoryParameters,
 )
-from pipelines.trajectories.extraction import extract_trajectories
+from pipelines.video.datasets.demo import plan_videos
+from pipelines.video.datasets.generate_demo import render_video
 from pipelines.video.decoding import FrameArray, resized
 
 VIDEO, FRAME_INDEX = "spin/spin_g04_c01", 28

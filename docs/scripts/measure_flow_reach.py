@@ -13,8 +13,8 @@ import cv2
 import msgspec
 import numpy as np
 
-from pipelines.flow.methods import build_flow
-from pipelines.plan.video import flow_size
+from pipelines.features.flow.methods import build_flow
+from pipelines.runner.plan.video import flow_size
 from pipelines.settings.load import read_settings
 from pipelines.settings.motion import FlowConfig, MotionConfig, RaftParameters
 

@@ -9,8 +9,8 @@ import sys
 from pathlib import Path
 from statistics import fmean
 
-from pipelines.flow.edge_store import motion_maps, strength
-from pipelines.flow.methods import build_flow
+from pipelines.features.flow.edge_store import motion_maps, strength
+from pipelines.features.flow.methods import build_flow
 from pipelines.settings.motion import FlowConfig, RaftParameters
 from pipelines.video.decoding import FlowStream, VideoReader
 

@@ -19,12 +19,12 @@ import numpy as np
 import pandas as pd
 import yaml
 
+from pipelines.features.trajectories.encode_fisher import draw_sketch, stream_vectors
 from pipelines.io.arrays import FloatArray
 from pipelines.models.heads import build_classifier
 from pipelines.models.logistic_probe import fit_probe
 from pipelines.models.weights import load_stored_model, save_model
 from pipelines.settings.sections import Section
-from pipelines.trajectories.encode_fisher import draw_sketch, stream_vectors
 
 SCORES = Path(__file__).resolve().parents[1] / "scores/pretrain_probes.csv"
 SEEDS = (0, 1, 2)

@@ -39,7 +39,7 @@ from pipelines.labs.features.step_supply import RESULTS, StepSupply
 from pipelines.labs.observations.metrics import tally
 from pipelines.labs.observations.totals import PairedTotal, compare_totals
 from pipelines.labs.tracks.crops import TrackCrop
-from pipelines.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage
+from pipelines.runner.plan.stage import SETTINGS, SETTINGS_FOLDER, Stage
 from pipelines.video.probed_files import read_list
 
 SCORES = Path(__file__).parents[1] / "scores/poses.csv"

@@ -17,7 +17,6 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 
 from pipelines import agreement, load_model
-from pipelines.figures.plotting import PAGE_INCHES, house_style
 from pipelines.labs.inference.search_recording import validation_of
 from pipelines.labs.observations.totals import (
     MEASURES,
@@ -26,6 +25,7 @@ from pipelines.labs.observations.totals import (
     compare_totals,
     pair_totals,
 )
+from pipelines.papers.figures.plotting import PAGE_INCHES, house_style
 
 SCORES = Path(__file__).parents[1] / "scores/totals.csv"
 AGREEMENT = SCORES.with_name("totals_agreement.csv")

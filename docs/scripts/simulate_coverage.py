@@ -12,10 +12,10 @@ from typing import NamedTuple
 import numpy as np
 from scipy.special import ndtr, ndtri
 
-from pipelines.evaluation.intervals import estimate_icc, estimate_mean
-from pipelines.evaluation.metrics import Repeat, paired_difference, score_tests
+from pipelines.features.evaluation.intervals import estimate_icc, estimate_mean
+from pipelines.features.evaluation.metrics import Repeat, paired_difference, score_tests
 from pipelines.labs.observations.metrics import Tally, agreement, estimate_f1_gains
-from pipelines.tables.counts import Counts, estimate, percents, score_interval, undivided
+from pipelines.papers.tables.counts import Counts, estimate, percents, score_interval, undivided
 
 NUM_EXPERIMENTS = 2000
 

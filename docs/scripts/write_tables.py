@@ -10,9 +10,9 @@ from pathlib import Path
 
 from pipelines.io.csv_rows import read_table, write_csv_rows
 from pipelines.io.version import __version__
-from pipelines.tables.collect_tables import report
-from pipelines.tables.definition import read_definition
-from pipelines.tables.headline import read_lines
+from pipelines.papers.tables.collect_tables import report
+from pipelines.papers.tables.definition import read_definition
+from pipelines.papers.tables.headline import read_lines
 
 ROOT = Path(__file__).resolve().parents[2]
 SCORES = ROOT / "docs/scores/ucf101_tables.csv"

@@ -12,12 +12,12 @@ import sys
 from pathlib import Path
 
 from pipelines.io.csv_rows import csv_bytes
-from pipelines.plan.tables import published_gain
-from pipelines.tables.claims import ClaimLine
-from pipelines.tables.counts_store import TableCounts, read_counts, write_counts
-from pipelines.tables.definition import main_measure, read_definition
-from pipelines.tables.gains import gain_lines
-from pipelines.tables.publication import Row, markdown_text, one_decimal
+from pipelines.papers.tables.claims import ClaimLine
+from pipelines.papers.tables.counts_store import TableCounts, read_counts, write_counts
+from pipelines.papers.tables.definition import main_measure, read_definition
+from pipelines.papers.tables.gains import gain_lines
+from pipelines.papers.tables.publication import Row, markdown_text, one_decimal
+from pipelines.runner.plan.tables import published_gain
 
 ROOT = Path(__file__).resolve().parents[2]
 COUNTS = ROOT / "docs/scores/ucf101_verdicts_counts.csv"

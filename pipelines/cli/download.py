@@ -4,8 +4,8 @@ import argparse
 from pathlib import Path
 
 from pipelines.cli.arguments import print_line
-from pipelines.data.download_sources import SOURCES, download_command
 from pipelines.io.errors import ConfigError, MachineError
+from pipelines.runner.datasets.download_sources import SOURCES, download_command
 
 PART = "kinetics400_part"
 
@@ -31,7 +31,7 @@ def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -
 
 
 def _download(args: argparse.Namespace) -> None:
-    from pipelines.data.download import download
+    from pipelines.runner.datasets.download import download
 
     source = SOURCES[args.dataset]
     root = (args.root or Path(source.root)).expanduser()

@@ -22,8 +22,8 @@ from pipelines.io.written_files import check_output
 
 # Slow libraries are imported inside the functions, to keep `motion --help` fast.
 if TYPE_CHECKING:
+    from pipelines.cli.probe_features import ProbeEvaluation
     from pipelines.labs.inference.model import Model
-    from pipelines.labs.inference.probe_features import ProbeEvaluation
     from pipelines.labs.inference.score_clips import Evaluation
 
 log = logging.getLogger(__name__)
@@ -82,7 +82,7 @@ def evaluate(
         PipelineError: If no readable clip has one of the model's classes, if the model was
             trained on all clips, or if `out` is another kind of file.
     """
-    from pipelines.data.catalog import explain_permission_error
+    from pipelines.cli.probe_features import is_probe_table, probe_features
     from pipelines.labs.api.arguments import output_path
     from pipelines.labs.datasets.clip_labels import read_clip_labels
     from pipelines.labs.inference.embedders import Embedder
@@ -90,8 +90,8 @@ def evaluate(
     from pipelines.labs.inference.model import Model
     from pipelines.labs.inference.model_folder import load_model
     from pipelines.labs.inference.predict_videos import is_class_table, write_class_table
-    from pipelines.labs.inference.probe_features import is_probe_table, probe_features
     from pipelines.labs.inference.score_clips import score_clips
+    from pipelines.video.datasets.listing import explain_permission_error
 
     folder, out_path = Path(clips), output_path(out, [".csv", ".parquet"])
     if out_path:

@@ -11,8 +11,8 @@ from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.file_identity import digest_if_present
 from pipelines.io.system import absolute, relative
+from pipelines.io.upgrade.formats import MALFORMED, migrate_json
 from pipelines.io.written_files import RECORDS
-from pipelines.upgrade.formats import MALFORMED, migrate_json
 
 log = logging.getLogger(__name__)
 

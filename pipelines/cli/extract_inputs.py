@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.data.listing import nameable, nameable_files, one_per_id
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.system import relative
+from pipelines.video.datasets.listing import nameable, nameable_files, one_per_id
 from pipelines.video.frame_folders import IMAGE_RECORDS, MIN_FRAMES, frames_in
 from pipelines.video.media import has_video_stream
 from pipelines.video.video_files import (

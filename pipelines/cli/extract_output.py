@@ -11,9 +11,11 @@ from collections.abc import Iterable
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 
-from pipelines.artifacts.image_folder import ImageFolder
-from pipelines.artifacts.image_store import ImageStore
-from pipelines.artifacts.output_settings import (
+from pipelines.cli.extract_inputs import Videos
+from pipelines.cli.extract_settings import METHOD_KEYS, ExtractFile
+from pipelines.features.artifacts.image_folder import ImageFolder
+from pipelines.features.artifacts.image_store import ImageStore
+from pipelines.features.artifacts.output_settings import (
     FLOAT_FORMAT,
     FORMAT,
     FRAMES,
@@ -21,8 +23,6 @@ from pipelines.artifacts.output_settings import (
     WrittenSeries,
     of_prefixes,
 )
-from pipelines.cli.extract_inputs import Videos
-from pipelines.cli.extract_settings import METHOD_KEYS, ExtractFile
 from pipelines.io.errors import ConfigError
 from pipelines.io.system import locked_folder
 from pipelines.settings.sections import Section, as_yaml

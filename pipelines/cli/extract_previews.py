@@ -8,9 +8,9 @@ import av
 import cv2
 import numpy as np
 
-from pipelines.artifacts.image_store import ImageStore
-from pipelines.figures.motion_rows import flow_colours
-from pipelines.flow.export_flow import NUM_STEPS, ZERO_CODE
+from pipelines.features.artifacts.image_store import ImageStore
+from pipelines.features.flow.export_flow import NUM_STEPS, ZERO_CODE
+from pipelines.features.reports.motion_rows import flow_colours
 from pipelines.io.atomic import atomic_path
 from pipelines.video.decoding import FlowArray, FrameArray, VideoReader
 

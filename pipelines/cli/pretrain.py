@@ -18,7 +18,7 @@ from pipelines.settings.methods import PAPER_METHODS
 if TYPE_CHECKING:
     from pipelines.cli.extract_inputs import Videos
     from pipelines.cli.pretrain_settings import SettingsFile
-    from pipelines.data.manifest import ProbedVideo
+    from pipelines.video.datasets.manifest import ProbedVideo
 
 NETWORK_FILES = ("model.pt", "frames.json", "videos.parquet", "training.png", "README.md")
 
@@ -55,7 +55,7 @@ def _pretrain(args: argparse.Namespace) -> None:
     from pipelines.runner.installation import check_commands
 
     check_folders(args.folder, args.labelled)
-    check_commands(["pipelines.pretraining.method"])
+    check_commands(["pipelines.papers.pretraining.method"])
     with SettingsFile.locked():
         file, videos = _read_settings(args)
         source = Path("results/data/sources", "+".join(_source_names(file)) + ".parquet")
@@ -107,10 +107,10 @@ def _fit_to_folder(file: SettingsFile, videos: Videos, source: Path, method: str
     from pipelines.cli import pretrain_notices as notices
     from pipelines.cli.pretrain_schedules import trainings_of
     from pipelines.cli.pretrain_settings import fitted, for_few_videos
-    from pipelines.costs.work import stored_frames
-    from pipelines.data.folder_adapter import SPLIT
-    from pipelines.data.manifest import read_manifest
-    from pipelines.data.select_source import read_source
+    from pipelines.runner.costs.work import stored_frames
+    from pipelines.video.datasets.folder_adapter import SPLIT
+    from pipelines.video.datasets.manifest import read_manifest
+    from pipelines.video.datasets.select_source import read_source
 
     probed = read_manifest(Path("results/data", file.name, f"splits/{SPLIT}.parquet"))
     notices.name_skipped(file, videos)
@@ -165,8 +165,8 @@ def _describe(file: SettingsFile, method: str, are_photos: bool) -> Iterator[str
 
 
 def _source_names(file: SettingsFile) -> list[str]:
-    from pipelines.data.folder_adapter import SPLIT
     from pipelines.settings.datasets import parse_entry
+    from pipelines.video.datasets.folder_adapter import SPLIT
 
     entries = map(parse_entry, file.resolved()[0]["source"])
     return [entry._replace(split=entry.split or SPLIT).part() for entry in entries]
@@ -178,8 +178,8 @@ def _make(files: Sequence[Path], file: SettingsFile, args: argparse.Namespace) -
 
 
 def _usable(clips: Sequence[ProbedVideo], frames: FramesConfig, method: str) -> list[ProbedVideo]:
-    from pipelines.costs.work import stored_frames
-    from pipelines.trajectories import tracks
+    from pipelines.features.trajectories import tracks
+    from pipelines.runner.costs.work import stored_frames
     from pipelines.video.segments import frames_of
 
     min_frames = tracks.LENGTH + 1 if method == "video_la_idt" else 0
@@ -197,8 +197,8 @@ def _usable(clips: Sequence[ProbedVideo], frames: FramesConfig, method: str) -> 
 
 
 def _count_labelled(file: SettingsFile) -> int:
-    from pipelines.data.manifest import read_manifest
-    from pipelines.data.splits import videos_in_role
+    from pipelines.video.datasets.manifest import read_manifest
+    from pipelines.video.datasets.splits import videos_in_role
 
     if not file.is_scored:
         return 0

@@ -7,9 +7,9 @@ from pipelines.cli.extract_inputs import Videos, find_videos, holds_working_fold
 from pipelines.cli.extract_settings import dataset_name
 from pipelines.cli.pretrain_settings import SettingsFile, new_file
 from pipelines.cli.train import format_root
-from pipelines.data.listing import nameable_files, one_per_id
 from pipelines.io.errors import ConfigError
 from pipelines.settings.methods import PRETRAIN_SUFFIX
+from pipelines.video.datasets.listing import nameable_files, one_per_id
 from pipelines.video.video_files import IMAGES, input_files
 
 

@@ -8,8 +8,8 @@ from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.pretrain_schedules import Training
 from pipelines.cli.pretrain_settings import WHOLE_FOLDER, SettingsFile
 from pipelines.io.provenance import project_folder
-from pipelines.plan.exports import export_network
-from pipelines.plan.plan import Plan
+from pipelines.runner.plan.exports import export_network
+from pipelines.runner.plan.plan import Plan
 from pipelines.settings.sections import leaves
 from pipelines.video.probed_files import Problem, read_problems
 from pipelines.video.segments import frames_of, recording_id

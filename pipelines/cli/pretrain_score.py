@@ -6,19 +6,19 @@ from pathlib import Path
 
 from pipelines.cli.arguments import print_line
 from pipelines.cli.pretrain_settings import SettingsFile
+from pipelines.cli.probe_features import probe_features
 from pipelines.cli.probe_summary import summarise_probe
-from pipelines.data.catalog import options_of
-from pipelines.evaluation.intervals import NORMAL_QUANTILE
+from pipelines.features.evaluation.intervals import NORMAL_QUANTILE
 from pipelines.io.code_files import is_reference
 from pipelines.io.parquet import read_table
 from pipelines.io.system import command_line
 from pipelines.labs.inference.embedders import load_network
-from pipelines.labs.inference.probe_features import probe_features
+from pipelines.papers.tables.counts_store import read_counts
+from pipelines.papers.tables.gains import gain_lines
+from pipelines.papers.tables.runs_store import RUNS_SCHEMA
+from pipelines.runner.datasets.catalog import options_of
 from pipelines.settings.datasets import CsvOptions
 from pipelines.settings.methods import as_built
-from pipelines.tables.counts_store import read_counts
-from pipelines.tables.gains import gain_lines
-from pipelines.tables.runs_store import RUNS_SCHEMA
 
 log = logging.getLogger(__name__)
 

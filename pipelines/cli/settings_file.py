@@ -8,8 +8,8 @@ from typing import ClassVar, Self
 
 from pipelines.io.atomic import write_text
 from pipelines.io.backups import back_up_file
+from pipelines.io.upgrade.settings import FORMAT
 from pipelines.settings.sections import Section, merged
-from pipelines.upgrade.settings import FORMAT
 
 LOCK = Path(".snakemake/settings.lock")
 HEADER = """\

@@ -27,12 +27,12 @@ log = logging.getLogger("pipelines")
 
 # Each command declares its arguments as a structure that is parsed from the command line:
 #
-#     python -m pipelines.flow.extract_flow results/motion/flow/1a2b3c4d5e6f/settings.json \
+#     python -m pipelines.features.flow.extract_flow results/motion/flow/HASH/settings.json \
 #         --frames shard.h5 --out flow.h5
 #
 # Options are named after the fields and override the settings file, which is either a stage's
-# settings.json (see `pipelines.plan.stage`) or a JSON object of fields. `@FILE` stands for the
-# arguments in a file, one per line.
+# settings.json (see `pipelines.runner.plan.stage`) or a JSON object of fields. `@FILE` stands for
+# the arguments in a file, one per line.
 
 # Type of a command argument that names an output file or folder. Plain `Path` arguments are inputs.
 Output = Annotated[Path, msgspec.Meta(description="written")]

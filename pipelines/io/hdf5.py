@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 
 from pipelines.io.atomic import atomic_path
 from pipelines.io.errors import ContractError, error_number, reading_artifact, remedy
-from pipelines.upgrade.formats import check_format
+from pipelines.io.upgrade.formats import check_format
 
 MAX_ATTRIBUTES = 64
 HASHED_BYTES = 2**25  # Block size for hashing a dataset.

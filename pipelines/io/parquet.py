@@ -14,8 +14,8 @@ import pyarrow.parquet as pq
 
 from pipelines.io.atomic import atomic_path
 from pipelines.io.errors import ContractError, reading_artifact, remedy
-from pipelines.upgrade.formats import check_format
-from pipelines.upgrade.shards import TABLE_FORMAT
+from pipelines.io.upgrade.formats import check_format
+from pipelines.io.upgrade.shards import TABLE_FORMAT
 
 Schema = pa.Schema
 

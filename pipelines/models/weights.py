@@ -18,12 +18,12 @@ import torch
 
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ContractError, listed, raise_machine_error, remedy
+from pipelines.io.upgrade.checkpoints import MODEL_FORMAT
+from pipelines.io.upgrade.formats import check_format
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.heads import Classifier, build_classifier, load_state
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import KEPT_NOTE, KEPT_SETTINGS
-from pipelines.upgrade.checkpoints import MODEL_FORMAT
-from pipelines.upgrade.formats import check_format
 
 ARTIFACT = "model"
 VERSION = MODEL_FORMAT

@@ -14,14 +14,14 @@ from collections.abc import Callable, Iterable, Mapping
 
 from snakemake.utils import available_cpu_count
 
-from pipelines.costs.hardware import count_gpus
-from pipelines.costs.loader_workers import DEFAULT_WORKERS
-from pipelines.costs.schedule import Demand, Resources
 from pipelines.io.cpu_quota import cpu_quota
 from pipelines.io.threads import num_processors
-from pipelines.plan.job import Job, Snakemake, Wildcards
+from pipelines.runner.costs.hardware import count_gpus
+from pipelines.runner.costs.loader_workers import DEFAULT_WORKERS
+from pipelines.runner.costs.schedule import Demand, Resources
 from pipelines.runner.jobs import requests_gpu
 from pipelines.runner.machine import memory_mb
+from pipelines.runner.plan.job import Job, Snakemake, Wildcards
 from pipelines.runner.slurm import Cluster
 from pipelines.settings.sections import Section
 

@@ -4,15 +4,15 @@ import math
 from collections.abc import Iterable
 from functools import cache
 
-from pipelines.costs.forecast import sample_videos
-from pipelines.data.splits import videos_in_role, videos_in_share
 from pipelines.io.errors import ConfigError
-from pipelines.plan.datasets import parts
-from pipelines.plan.flow import warn_of_stretching
-from pipelines.plan.job import Job
-from pipelines.plan.plan import Plan
-from pipelines.plan.video import flow_size
+from pipelines.runner.costs.forecast import sample_videos
+from pipelines.runner.plan.datasets import parts
+from pipelines.runner.plan.flow import warn_of_stretching
+from pipelines.runner.plan.job import Job
+from pipelines.runner.plan.plan import Plan
+from pipelines.runner.plan.video import flow_size
 from pipelines.settings.sections import Section
+from pipelines.video.datasets.splits import videos_in_role, videos_in_share
 
 ASPECT_TOLERANCE = 0.02  # Kinetics' 340 x 256 px count as 4:3.
 

@@ -10,7 +10,7 @@ from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError
 from pipelines.io.file_identity import digest_of
 from pipelines.io.provenance import is_installed, project_folder
-from pipelines.plan.job import Snakemake
+from pipelines.runner.plan.job import Snakemake
 
 PINS, RECIPE, SCRIPT = "envs/requirements.txt", "envs/pipeline.yaml", "envs/pipeline.post-deploy.sh"
 COPIES = Path(".snakemake/environments")

@@ -16,10 +16,10 @@ from pipelines.io.csv_rows import CsvRow, read_table
 from pipelines.io.csv_rows import Table as CsvTable
 from pipelines.io.errors import did_you_mean, listed
 from pipelines.io.provenance import project_folder
-from pipelines.plan import artifacts
+from pipelines.papers.tables.definition import read_definition
+from pipelines.papers.tables.scope import for_display, shared_remarks, without_remarks
+from pipelines.runner.plan import artifacts
 from pipelines.settings.methods import as_built
-from pipelines.tables.definition import read_definition
-from pipelines.tables.scope import for_display, shared_remarks, without_remarks
 
 # A printed table omits a column with a cell longer than this, unless it is in `MAIN_COLUMNS`.
 LONGEST_CELL = 16

@@ -29,7 +29,7 @@ def _torch_first(package: str) -> tuple[bool, str]:
 def imported_packages(modules: Iterable[str]) -> set[str]:
     """Return the external packages that the given modules import, directly or indirectly.
 
-    >>> "torch" in imported_packages(["pipelines.training.finetune"])
+    >>> "torch" in imported_packages(["pipelines.papers.training.finetune"])
     True
     """
     waiting, seen = [*modules], set[str]()

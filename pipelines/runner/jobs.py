@@ -21,16 +21,16 @@ from snakemake.benchmark import benchmarked
 from snakemake.exceptions import RuleException
 from snakemake.shell import shell
 
-from pipelines.costs.hardware import spare_cores
 from pipelines.io import shared_imports
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import WORKFLOW_VARIABLE
 from pipelines.io.gpu_slots import visible_gpus
 from pipelines.io.system import IS_WINDOWS, command_line
 from pipelines.models.onnx_runtime import PROVIDER_VARIABLE
-from pipelines.plan.job import Snakemake
-from pipelines.plan.stage import Stage
+from pipelines.runner.costs.hardware import spare_cores
 from pipelines.runner.machine import DEFAULT_TMP
+from pipelines.runner.plan.job import Snakemake
+from pipelines.runner.plan.stage import Stage
 
 COMMAND_FAILED = "the command ended with exit code"
 STANDALONE, PROCESSES = "--standalone", "--nproc-per-node"  # torchrun's options for one node.

@@ -4,18 +4,18 @@ import logging
 import math
 from collections.abc import Iterable
 
-from pipelines.costs import smaller_videos
-from pipelines.costs.durations import duration
-from pipelines.costs.estimates import datasets_of
-from pipelines.costs.forecast import sample_videos
-from pipelines.costs.job_forecast import job_minutes
-from pipelines.costs.planned_work import WORK, job_groups
 from pipelines.io.errors import ConfigError, listed
-from pipelines.plan.job import Job, Snakemake, Wildcards
-from pipelines.plan.plan import Plan
-from pipelines.plan.rules import Rules
+from pipelines.runner.costs import smaller_videos
+from pipelines.runner.costs.durations import duration
+from pipelines.runner.costs.estimates import datasets_of
+from pipelines.runner.costs.forecast import sample_videos
+from pipelines.runner.costs.job_forecast import job_minutes
+from pipelines.runner.costs.planned_work import WORK, job_groups
 from pipelines.runner.job_inputs import is_training
 from pipelines.runner.jobs import requests_gpu
+from pipelines.runner.plan.job import Job, Snakemake, Wildcards
+from pipelines.runner.plan.plan import Plan
+from pipelines.runner.plan.rules import Rules
 from pipelines.runner.slurm import Cluster
 
 # A job requests this multiple of its estimated time, since cores and shards differ in speed.

@@ -24,7 +24,7 @@ from pipelines.io.errors import MachineError, PipelineError
 from pipelines.io.provenance import is_installed
 from pipelines.io.system import kill_command, lock, lock_shared
 from pipelines.io.threads import num_processors
-from pipelines.plan.stage import SETTINGS_FOLDER
+from pipelines.runner.plan.stage import SETTINGS_FOLDER
 from pipelines.settings.load import Settings
 
 log = logging.getLogger(__name__)

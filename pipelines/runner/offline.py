@@ -85,7 +85,7 @@ def _offline_presets(layers: list[Section], targets: set[str], where: str) -> li
 
 def check_student(layer: Section, target: str) -> None:
     """Raise a ConfigError if the student lacks a package, or its image network can't be fetched."""
-    from pipelines.pretraining.fetch_image_network import unavailable  # slow to load
+    from pipelines.papers.pretraining.fetch_image_network import unavailable  # slow to load
 
     check_commands(
         ["pipelines.labs.student.export_student", "pipelines.labs.student.train_student"]

@@ -3,15 +3,15 @@
 from collections.abc import Container, Mapping
 from pathlib import Path
 
-from pipelines.data.outdated_probes import is_probe_outdated
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import listed
 from pipelines.io.forcing import REQUESTS, request_path
-from pipelines.plan.job import Snakemake
-from pipelines.plan.rules import Rules
+from pipelines.io.upgrade.wrong_results import RULES, FinishedJob, Settings, explain_wrong_result
+from pipelines.runner.plan.job import Snakemake
+from pipelines.runner.plan.rules import Rules
 from pipelines.runner.repeated_work import is_still_forced
 from pipelines.runner.reuse import JobVariables, RunJob
-from pipelines.upgrade.wrong_results import RULES, FinishedJob, Settings, explain_wrong_result
+from pipelines.video.datasets.outdated_probes import is_probe_outdated
 
 # Folder with one file for each wrong result that is being recomputed, giving the reason. Snakemake
 # deletes a job's output when the job starts, so after an interruption only that file shows that the

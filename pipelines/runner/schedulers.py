@@ -10,8 +10,8 @@ from pathlib import Path
 
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import project_folder
-from pipelines.plan.job import Snakemake
 from pipelines.runner.jobs import requests_gpu
+from pipelines.runner.plan.job import Snakemake
 from pipelines.runner.watching import repeating
 from pipelines.settings.sections import Section
 

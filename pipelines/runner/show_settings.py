@@ -6,13 +6,13 @@ from collections.abc import Iterator, Sequence
 from snakemake.settings.enums import RerunTrigger
 
 from pipelines.io.provenance import project_folder
-from pipelines.plan.finished_tables import finished_predictions
-from pipelines.plan.ignored_edits import describe_ignored_edits
-from pipelines.plan.key_names import config_key, stages_behind
-from pipelines.plan.plan import Plan
-from pipelines.plan.runs import with_equal_compute
-from pipelines.plan.table_rows import find_row, row_settings, row_target
 from pipelines.runner.configuration import configuration_for, parse_options, split_overrides
+from pipelines.runner.plan.finished_tables import finished_predictions
+from pipelines.runner.plan.ignored_edits import describe_ignored_edits
+from pipelines.runner.plan.key_names import config_key, stages_behind
+from pipelines.runner.plan.plan import Plan
+from pipelines.runner.plan.runs import with_equal_compute
+from pipelines.runner.plan.table_rows import find_row, row_settings, row_target
 from pipelines.settings.load import read_settings
 from pipelines.settings.methods import EQUAL_COMPUTE
 from pipelines.settings.row_settings import RowSettings

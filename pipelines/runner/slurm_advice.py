@@ -3,7 +3,7 @@
 import re
 from collections.abc import Sequence
 
-from pipelines.costs.loader_workers import DEFAULT_WORKERS, MAX_WORKERS
+from pipelines.runner.costs.loader_workers import DEFAULT_WORKERS, MAX_WORKERS
 
 _FEWER_WORKERS = (
     "Add --config set=compute.num_workers={num_workers}, which lowers the cores and memory of all "

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 
 from snakemake.jobs import GroupJob
 
-from pipelines.plan.job import Snakemake
+from pipelines.runner.plan.job import Snakemake
 from pipelines.runner.slurm import CountWorkers, ask, assume_most_workers, is_elsewhere
 from pipelines.runner.slurm_advice import advice
 from pipelines.runner.watching import repeating

@@ -8,16 +8,16 @@ from pathlib import Path
 from statistics import fmean
 from typing import NamedTuple
 
-from pipelines.evaluation.metrics import recall_percent
-from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
+from pipelines.features.evaluation.metrics import recall_percent
 from pipelines.io.errors import ConfigError, ContractError, check_one_of
 from pipelines.io.file_identity import digest_of
-from pipelines.plan.evaluation import FOLDER
-from pipelines.plan.key_names import config_key, stages_behind
-from pipelines.plan.stage import ADDRESS, CODE_FOLDER, Stage, Stages, hashed_settings
+from pipelines.papers.evaluation.prediction_store import read_predictions, read_retrieved
+from pipelines.papers.training.history_remarks import history_remarks
+from pipelines.papers.training.history_store import read_history
+from pipelines.runner.plan.evaluation import FOLDER
+from pipelines.runner.plan.key_names import config_key, stages_behind
+from pipelines.runner.plan.stage import ADDRESS, CODE_FOLDER, Stage, Stages, hashed_settings
 from pipelines.settings.sections import canonical
-from pipelines.training.history_remarks import history_remarks
-from pipelines.training.history_store import read_history
 
 MEASURES = {"test.parquet": "top-1", "retrieval.parquet": "R@1"}
 MAX_VALUE_LENGTH = 90

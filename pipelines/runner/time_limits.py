@@ -4,7 +4,7 @@ import logging
 import re
 
 from pipelines.io.progress import CHECKPOINT_SAVED
-from pipelines.plan.job import Snakemake
+from pipelines.runner.plan.job import Snakemake
 from pipelines.runner.terminal import read_log
 
 # How the Slurm plugin reports a job that has reached its time limit.

@@ -12,12 +12,12 @@ import sys
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
-from pipelines.costs.schedule import Demand
 from pipelines.io import gpu_slots
 from pipelines.io.errors import ConfigError
-from pipelines.plan.job import Job
-from pipelines.plan.stage import ADDRESS, Stage, Stages, scratch_file
+from pipelines.runner.costs.schedule import Demand
 from pipelines.runner.installation import check_commands
+from pipelines.runner.plan.job import Job
+from pipelines.runner.plan.stage import ADDRESS, Stage, Stages, scratch_file
 from pipelines.settings.sections import Section, canonical
 
 log = logging.getLogger(__name__)
@@ -74,7 +74,7 @@ def try_stages(
             "num_processes": compute["num_nodes"] * compute["num_processes"],
             "is_for_other_gpu": is_for_other_gpu,
         }
-        exit_code, output = _run("pipelines.evaluation.try_stages", arguments, environment)
+        exit_code, output = _run("pipelines.papers.evaluation.try_stages", arguments, environment)
         if exit_code:
             reason = output or f"your code ended its process with exit code {exit_code}"
             raise ConfigError(f"{reason}\nThis was a trial on random clips; no job has started.")

@@ -1,7 +1,7 @@
 """List the settings that a method's jobs read, and those that another setting disables.
 
-This needs no dataset. tests/unit/plan/test_edits.py checks these lists against the jobs' hashes,
-and tests/workflow/test_effects.py against their outputs.
+This needs no dataset. tests/unit/runner/plan/test_edits.py checks these lists against the jobs'
+hashes, and tests/workflow/test_effects.py against their outputs.
 """
 
 from collections.abc import Callable, Iterator

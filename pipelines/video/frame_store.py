@@ -17,9 +17,9 @@ from numpy.typing import NDArray
 from pipelines.io.arrays import GrayArray, IntArray
 from pipelines.io.hdf5 import write_checked
 from pipelines.io.parquet import read_rows
+from pipelines.io.upgrade.shards import upgrade_frames
 from pipelines.settings.storage import FrameCodec
 from pipelines.settings.values import Size
-from pipelines.upgrade.shards import upgrade_frames
 from pipelines.video import h264
 from pipelines.video.decoding import FrameArray, TimedFrame, grey
 from pipelines.video.ragged_store import (

@@ -42,7 +42,7 @@ def frozen_names(tree: ast.Module) -> set[str]:
 def test_kernels_are_found():
     assert {path.stem for path in MODULES} >= {"tracking", "tvl1_kernel", "flow_histograms"}
     assert "NUM_CELLS" in frozen_names(
-        ast.parse((ROOT / "pipelines/trajectories/tracking.py").read_text())
+        ast.parse((ROOT / "pipelines/features/trajectories/tracking.py").read_text())
     )
 
 

@@ -11,7 +11,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = ROOT / "pipelines"
 # The manifest is the one table that every stage reads; it declares its schema where the records
 # are, so it is a store in all but name.
-STORES = {"pipelines.data.manifest"}
+STORES = {"pipelines.video.datasets.manifest"}
 FILE_FORMATS = {"h5py", "pyarrow", "hdf5plugin"}
 
 
@@ -57,9 +57,7 @@ def is_io(name: str) -> bool:
 
 
 def test_planning_has_no_import_cycle():
-    names = {
-        name for name in modules() if name.startswith(("pipelines.plan.", "pipelines.runner."))
-    }
+    names = {name for name in modules() if name.startswith("pipelines.runner.")}
     graph = {name: imported(modules()[name]) & names for name in names}
     # A cycle raises CycleError; imports under TYPE_CHECKING count.
     assert {*TopologicalSorter(graph).static_order()} == names
@@ -101,7 +99,7 @@ def test_no_global_randomness():
     explicit = {"default_rng", "Generator", "SeedSequence", "PCG64", "Philox"}
     offenders = []
     for name, tree in modules().items():
-        if name == "pipelines.pretraining.pretrain_own":
+        if name == "pipelines.papers.pretraining.pretrain_own":
             continue  # It seeds the global generators for users' code.
         drawn = [re.fullmatch(r"np\.random\.(\w+)", call) for call in calls(tree)]
         offenders += [f"{name}: {d[0]}" for d in drawn if d and d[1] not in explicit]
@@ -122,7 +120,6 @@ def test_no_path_of_one_machine():
 
 
 def test_the_map_has_every_package():
-    mapped = re.findall(r"^\| `(\w+)/`", (PACKAGE / "README.md").read_text("utf-8"), re.MULTILINE)
-    files = [*PACKAGE.glob("*/__init__.py"), *PACKAGE.glob("labs/*/__init__.py")]
+    mapped = re.findall(r"`(\w+)/`", (PACKAGE / "README.md").read_text("utf-8"))
 
-    assert {*mapped, "labs"} == {file.parent.name for file in files}
+    assert {*mapped} == {file.parent.name for file in PACKAGE.glob("*/**/__init__.py")}

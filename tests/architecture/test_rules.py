@@ -38,7 +38,7 @@ def test_a_rule_has_the_usual_form(name, text):
 
 
 def test_no_private_member_is_used():
-    paths = [*ROOT.glob("pipelines/plan/*.py"), *ROOT.glob("pipelines/runner/*.py")]
+    paths = [*ROOT.glob("pipelines/runner/plan/*.py"), *ROOT.glob("pipelines/runner/*.py")]
     text = TEXT + "".join(path.read_text() for path in paths)
 
     private = re.findall(r"\b(?!self\b|os\b)\w+\._(?!replace|asdict|fields)[a-z]\w+", text)

@@ -1,6 +1,6 @@
-"""Print a backbone's rows for `pipelines/costs/measured_throughputs.csv`.
+"""Print a backbone's rows for `pipelines/runner/costs/measured_throughputs.csv`.
 
-python -m tests.benchmarks.backbone_sizes NAME ... >> pipelines/costs/measured_throughputs.csv
+python -m tests.benchmarks.backbone_sizes NAMES >> pipelines/runner/costs/measured_throughputs.csv
 """
 
 import sys

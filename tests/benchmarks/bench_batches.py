@@ -7,8 +7,8 @@ from unittest.mock import patch
 import psutil
 import torch
 
-from pipelines.clips.clip_dataset import SampleKey
-from pipelines.clips.loader import load_batches
+from pipelines.features.clips.clip_dataset import SampleKey
+from pipelines.features.clips.loader import load_batches
 from pipelines.settings.loading import NUM_BUFFERS
 from tests.benchmarks.contest import Contest, benchmark
 from tests.benchmarks.paper_samples import PHASES, ROWS, dataset_of, stages

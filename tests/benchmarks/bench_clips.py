@@ -8,10 +8,10 @@ import msgspec
 import numpy as np
 import torch
 
-from pipelines.clips.clip_dataset import ClipDataset, SampleKey, step_batches
-from pipelines.flow.edge_store import EdgeSettings, EdgeShardWriter, EdgeStore, sobel_edges
-from pipelines.pretraining.modist_clips import MotionReader, QueryKeyDataset
-from pipelines.pretraining.pretrain_mosi import PseudoMotion
+from pipelines.features.clips.clip_dataset import ClipDataset, SampleKey, step_batches
+from pipelines.features.flow.edge_store import EdgeSettings, EdgeShardWriter, EdgeStore, sobel_edges
+from pipelines.papers.pretraining.modist_clips import MotionReader, QueryKeyDataset
+from pipelines.papers.pretraining.pretrain_mosi import PseudoMotion
 from pipelines.settings.pretraining import ModistRecipe, MosiOptions
 from pipelines.video.decoding import resized
 from pipelines.video.frame_store import FrameShardWriter, FrameStore

@@ -4,12 +4,12 @@ import numpy as np
 import torch
 from sklearn.neighbors import NearestNeighbors
 
-from pipelines.clips.clip_dataset import ViewDataset
-from pipelines.data.manifest import read_manifest
-from pipelines.data.splits import videos_in_role
-from pipelines.evaluation import test_model
-from pipelines.evaluation.retrieve import nearest
+from pipelines.features.clips.clip_dataset import ViewDataset
 from pipelines.models.weights import load_classifier
+from pipelines.papers.evaluation import test_model
+from pipelines.papers.evaluation.retrieve import nearest
+from pipelines.video.datasets.manifest import read_manifest
+from pipelines.video.datasets.splits import videos_in_role
 from pipelines.video.frame_store import FrameStore
 from tests.benchmarks.contest import Contest, benchmark, rate
 from tests.benchmarks.material import (

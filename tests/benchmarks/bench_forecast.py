@@ -6,15 +6,15 @@ from types import SimpleNamespace
 
 import msgspec
 
-from pipelines.costs import hardware
-from pipelines.costs.estimates import estimate_from_samples
-from pipelines.costs.planned_work import _flow_effort, _tracking
-from pipelines.costs.work import Decoding, FlowExtraction, Jobs, TypicalVideo, Videos
-from pipelines.flow import extract_flow
+from pipelines.features.flow import extract_flow
+from pipelines.features.trajectories import track_trajectories
+from pipelines.features.trajectories.boxes_store import write_boxes
+from pipelines.runner.costs import hardware
+from pipelines.runner.costs.estimates import estimate_from_samples
+from pipelines.runner.costs.planned_work import _flow_effort, _tracking
+from pipelines.runner.costs.work import Decoding, FlowExtraction, Jobs, TypicalVideo, Videos
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.motion import TrajectoryParameters
-from pipelines.trajectories import track_trajectories
-from pipelines.trajectories.boxes_store import write_boxes
 from pipelines.video import decode_frames
 from pipelines.video.probed_files import read_probed
 from tests.benchmarks.contest import Contest, benchmark, seconds

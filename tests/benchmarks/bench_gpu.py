@@ -15,18 +15,18 @@ import numpy as np
 import torch
 from torch.utils.flop_counter import FlopCounterMode
 
-from pipelines.flow.edge_store import EdgeSettings, EdgeShardWriter, EdgeStore
-from pipelines.flow.raft import RaftFlow, RaftNetwork
+from pipelines.features.flow.edge_store import EdgeSettings, EdgeShardWriter, EdgeStore
+from pipelines.features.flow.raft import RaftFlow, RaftNetwork
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.device import VARIABLE, arithmetic, channels_last, compile_backbones
 from pipelines.models.heads import build_classifier, trainable_stages
+from pipelines.papers.training.clip_sources import ClipSource, training_batches
+from pipelines.papers.training.optimizer import build_optimizer
+from pipelines.papers.training.tasks import Classification
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.motion import RaftParameters
 from pipelines.settings.preset import StudentRecipe
 from pipelines.settings.training import FinetuningRecipe
-from pipelines.training.clip_sources import ClipSource, training_batches
-from pipelines.training.optimizer import build_optimizer
-from pipelines.training.tasks import Classification
 from pipelines.video.frame_store import FrameStore
 from tests.benchmarks.contest import Contest, benchmark, now, rate
 from tests.benchmarks.material import made, moving_texture, preset_value

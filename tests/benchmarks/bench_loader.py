@@ -9,9 +9,9 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.clips.clip_dataset import ClipDataset, step_batches
-from pipelines.clips.loader import load_batches
-from pipelines.flow.extract_flow import FlowShardWriter, FlowStore
+from pipelines.features.clips.clip_dataset import ClipDataset, step_batches
+from pipelines.features.clips.loader import load_batches
+from pipelines.features.flow.extract_flow import FlowShardWriter, FlowStore
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.motion import FlowConfig
 from pipelines.video.frame_store import FrameShardWriter, FrameStore

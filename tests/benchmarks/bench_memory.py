@@ -12,15 +12,15 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.data.manifest import ProbedVideo, write_manifest
-from pipelines.data.select_source import write_source
+from pipelines.features.trajectories.boxes_store import write_boxes
+from pipelines.features.trajectories.encode_fisher import VectorWriter, draw_sketch
+from pipelines.features.trajectories.fit_encoder import PrincipalAxes, write_encoder
+from pipelines.features.trajectories.mixture import DiagonalMixture, MixtureFit
+from pipelines.features.trajectories.tracks import NUM_DESCRIPTORS
 from pipelines.io.features_store import VideoFeatures, write_features
 from pipelines.settings.motion import FisherConfig
-from pipelines.trajectories.boxes_store import write_boxes
-from pipelines.trajectories.encode_fisher import VectorWriter, draw_sketch
-from pipelines.trajectories.fit_encoder import PrincipalAxes, write_encoder
-from pipelines.trajectories.mixture import DiagonalMixture, MixtureFit
-from pipelines.trajectories.tracks import NUM_DESCRIPTORS
+from pipelines.video.datasets.manifest import ProbedVideo, write_manifest
+from pipelines.video.datasets.select_source import write_source
 from pipelines.video.frame_store import FrameStore
 from pipelines.video.probed_files import read_probed, write_problems
 from tests.benchmarks.contest import Contest, benchmark, peak_mb
@@ -193,13 +193,13 @@ def growth(command, tell, size):
 for command, tell, size, what in (
     ("frames.decode_frames", decoding, 8, "videos"),
     ("motion.extract_flow", flow, 8, "videos"),
-    ("trajectories.track_trajectories", tracking, 2, "videos"),
+    ("features.trajectories.track_trajectories", tracking, 2, "videos"),
     ("encoding.encode_fisher", encoding, 2, "videos"),
-    ("clustering.cluster_vectors", vectors, 10, f"shards of {VECTORS_PER_SHARD} videos"),
-    ("clustering.extract_features", features, 8, "videos"),
-    ("clustering.fit_clusters", clustering, 100, "videos"),
-    ("pretraining.pretrain_clip_order", pretraining, 32, "videos"),
-    ("evaluation.test_model", testing, 8, "videos"),
+    ("features.clustering.cluster_vectors", vectors, 10, f"shards of {VECTORS_PER_SHARD} videos"),
+    ("features.clustering.extract_features", features, 8, "videos"),
+    ("features.clustering.fit_clusters", clustering, 100, "videos"),
+    ("papers.pretraining.pretrain_clip_order", pretraining, 32, "videos"),
+    ("papers.evaluation.test_model", testing, 8, "videos"),
 ):
     benchmark(
         f"{command.rpartition('.')[2]}, peak over {TIMES * size} {what}",

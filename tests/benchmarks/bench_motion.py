@@ -14,13 +14,13 @@ import numpy as np
 import torch
 from torchvision.models.optical_flow import raft_large
 
-from pipelines.flow import export_flow, extract_flow
-from pipelines.flow.extract_flow import FlowStore
-from pipelines.flow.methods import opencv_flow
-from pipelines.flow.raft import RaftFlow, RaftNetwork
-from pipelines.flow.tvl1 import Tvl1Solver
-from pipelines.labs.features.motion_crop import read_both
-from pipelines.labs.features.motion_volume import FRAMES_PER_SECOND, frame_size
+from pipelines.features.flow import export_flow, extract_flow
+from pipelines.features.flow.extract_flow import FlowStore
+from pipelines.features.flow.methods import opencv_flow
+from pipelines.features.flow.raft import RaftFlow, RaftNetwork
+from pipelines.features.flow.tvl1 import Tvl1Solver
+from pipelines.features.motion_crop import read_both
+from pipelines.features.motion_volume import FRAMES_PER_SECOND, frame_size
 from pipelines.settings.motion import RaftParameters, Tvl1Parameters
 from pipelines.settings.sections import canonical
 from pipelines.video.container import video_seconds
@@ -113,7 +113,7 @@ def two_processes():
     shard = paper_shard()
     num_pairs = sum(count - 1 for count in FrameStore([shard]).num_frames.values())
     told = ("--flow", canonical(preset_value("paper", "motion.flow")), "--frames", shard)
-    command = [sys.executable, "-m", "pipelines.flow.extract_flow", *told, "--out"]
+    command = [sys.executable, "-m", "pipelines.features.flow.extract_flow", *told, "--out"]
     environment = os.environ | {"PIPELINE_DEVICE": "cpu"}
 
     def extract(num_processes):

@@ -14,8 +14,8 @@ import psutil
 import simplejpeg
 from torch.utils.data import DataLoader
 
-from pipelines.clips.clip_dataset import SampleKey
-from pipelines.clips.loader import load_batches
+from pipelines.features.clips.clip_dataset import SampleKey
+from pipelines.features.clips.loader import load_batches
 from pipelines.settings.loading import NUM_BUFFERS
 from pipelines.video import h264
 from tests.benchmarks.contest import Contest, benchmark

@@ -16,11 +16,11 @@ from pathlib import Path
 import numpy as np
 
 from pipelines.cli.pretrain_settings import SEGMENT_SECONDS
-from pipelines.data import extract_test_thumbnails, extract_thumbnails, select_source
-from pipelines.data.held_out_videos import TestClips
-from pipelines.data.manifest import write_manifest
 from pipelines.settings.clips import FramesConfig
 from pipelines.video import decode_frames
+from pipelines.video.datasets import extract_test_thumbnails, extract_thumbnails, select_source
+from pipelines.video.datasets.held_out_videos import TestClips
+from pipelines.video.datasets.manifest import write_manifest
 from pipelines.video.probed_files import write_probed
 from pipelines.video.segments import frames_of
 from tests.footage import probed, segments

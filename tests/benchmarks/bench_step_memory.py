@@ -12,11 +12,11 @@ import torch
 
 from pipelines.models.heads import build_classifier
 from pipelines.models.recomputation import recompute_activations
+from pipelines.papers.training.engine import Run, take_step
+from pipelines.papers.training.fitting import Fit, step_bytes
+from pipelines.papers.training.optimizer import build_optimizer
+from pipelines.papers.training.tasks import Classification
 from pipelines.settings.training import RecipeConfig
-from pipelines.training.engine import Run, take_step
-from pipelines.training.fitting import Fit, step_bytes
-from pipelines.training.optimizer import build_optimizer
-from pipelines.training.tasks import Classification
 from tests.benchmarks.contest import Contest, benchmark
 
 CPU, RECIPE = torch.device("cpu"), RecipeConfig()

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.flow.edge_store import (
+from pipelines.features.flow.edge_store import (
     MAP_KINDS,
     EdgeSettings,
     EdgeShardWriter,
@@ -13,7 +13,7 @@ from pipelines.flow.edge_store import (
     motion_maps,
     sobel_edges,
 )
-from pipelines.flow.extract_flow import FlowShardWriter, FlowStore
+from pipelines.features.flow.extract_flow import FlowShardWriter, FlowStore
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.motion import EdgeParameters, FlowConfig
 from pipelines.video.frame_store import FrameShardWriter, FrameStore

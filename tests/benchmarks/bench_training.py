@@ -4,15 +4,15 @@ from functools import partial
 
 from torch.nn.functional import cross_entropy
 
-from pipelines.flow.extract_flow import FlowStore
+from pipelines.features.flow.extract_flow import FlowStore
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.heads import build_classifier
+from pipelines.papers.training.clip_sources import ClipSource, training_batches
+from pipelines.papers.training.optimizer import build_optimizer
+from pipelines.papers.training.tasks import Classification
 from pipelines.settings.config_file import ComputeConfig
 from pipelines.settings.preset import StudentRecipe
 from pipelines.settings.training import MotionTeacherRecipe
-from pipelines.training.clip_sources import ClipSource, training_batches
-from pipelines.training.optimizer import build_optimizer
-from pipelines.training.tasks import Classification
 from pipelines.video.frame_store import FrameStore
 from tests.benchmarks.contest import Contest, benchmark, rate
 from tests.benchmarks.material import demo_clips, demo_flow, demo_frames, preset_value

@@ -6,9 +6,9 @@ from functools import partial
 import cv2
 import numpy as np
 
-from pipelines.flow.farneback import build_levels, shrunk_images
+from pipelines.features.flow.farneback import build_levels, shrunk_images
+from pipelines.features.trajectories import extraction
 from pipelines.settings.motion import TrajectoryParameters
-from pipelines.trajectories import extraction
 from pipelines.video.decoding import VideoReader
 from tests.benchmarks.contest import Contest, benchmark, rate
 from tests.benchmarks.material import videos_to_decode

@@ -29,14 +29,14 @@ from sklearn.model_selection import StratifiedGroupKFold
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
 
+from pipelines.features import fetch_encoder
+from pipelines.features.appearance import NUM_FRAMES, AppearanceEncoder, read_encoder
+from pipelines.features.motion_crop import read_both
 from pipelines.io.features_store import cached_arrays
 from pipelines.io.file_identity import digest_of
 from pipelines.labs.classifiers import compare_motion
 from pipelines.labs.classifiers.feature_classifier import TrainingVideos
 from pipelines.labs.classifiers.methods import fit
-from pipelines.labs.features import fetch_encoder
-from pipelines.labs.features.appearance import NUM_FRAMES, AppearanceEncoder, read_encoder
-from pipelines.labs.features.motion_crop import read_both
 from pipelines.labs.inference.model import Model, ModelConfig
 from pipelines.labs.inference.trained_run import members_of_features
 from pipelines.settings.values import MOTION_HEIGHT

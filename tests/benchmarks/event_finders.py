@@ -19,6 +19,8 @@ from pathlib import Path
 import numpy as np
 from msgspec.structs import replace
 
+from pipelines.features import fetch_encoder
+from pipelines.features.appearance import ImageEncoder, read_encoder
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.events.annotated_recordings import read_annotated_recordings, sources_of
@@ -27,8 +29,6 @@ from pipelines.labs.events.fit_detector import learn
 from pipelines.labs.events.learn_events import MAX_FOLDS
 from pipelines.labs.events.tested_store import read_tested
 from pipelines.labs.events.training_recordings import AnnotatedRecording, held_out_folds
-from pipelines.labs.features import fetch_encoder
-from pipelines.labs.features.appearance import ImageEncoder, read_encoder
 from pipelines.labs.features.step_settings import choose_step_settings
 from pipelines.labs.features.step_supply import RESULTS, StepSupply
 from pipelines.labs.observations.metrics import agreement, by_group, tally

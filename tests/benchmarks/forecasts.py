@@ -20,10 +20,10 @@ import msgspec
 import pandas as pd
 import yaml
 
-from pipelines.costs import estimates, forecast, work
-from pipelines.costs.build_plan import Paper
-from pipelines.costs.work import Jobs, Training
 from pipelines.runner import snakemake_run, start
+from pipelines.runner.costs import estimates, forecast, work
+from pipelines.runner.costs.build_plan import Paper
+from pipelines.runner.costs.work import Jobs, Training
 from tests.benchmarks.sleeping_jobs import WORKFLOW, pretend_full_size, write_datasets
 
 NUM_CORES = 16

@@ -17,21 +17,22 @@ import msgspec
 import numpy as np
 import yaml
 
-from pipelines.data import build_manifest, generate_demo
-from pipelines.data.catalog import list_videos
-from pipelines.data.select_split import encode_list, shard_files
-from pipelines.flow import extract_flow
-from pipelines.flow.methods import build_flow
+from pipelines.features.flow import extract_flow
+from pipelines.features.flow.methods import build_flow
 from pipelines.io.atomic import atomic_path
 from pipelines.io.parquet import write_rows
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.heads import build_classifier
 from pipelines.models.weights import ModelMeta, save_model
+from pipelines.runner.datasets import build_manifest
+from pipelines.runner.datasets.catalog import list_videos
+from pipelines.runner.datasets.select_split import encode_list, shard_files
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.load import Settings, read_settings
 from pipelines.settings.motion import FlowConfig, RaftParameters
 from pipelines.settings.sections import as_given, at_path
 from pipelines.video import decode_frames, probe_videos
+from pipelines.video.datasets import generate_demo
 from pipelines.video.decoding import VideoReader
 from pipelines.video.frame_store import FrameStore, IndexedVideo
 from pipelines.video.probe_videos import probe_file

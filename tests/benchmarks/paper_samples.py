@@ -7,13 +7,13 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.clips.clip_dataset import ClipDataset, ViewDataset
-from pipelines.flow.edge_store import EdgeSettings, EdgeShardWriter, EdgeStore, motion_maps
-from pipelines.plan.plan import Plan
-from pipelines.plan.stage import ADDRESS
-from pipelines.plan.tables import build_table
-from pipelines.pretraining.modist_clips import MotionReader, QueryKeyDataset
-from pipelines.pretraining.pretrain_mosi import FrameDataset, PseudoMotion
+from pipelines.features.clips.clip_dataset import ClipDataset, ViewDataset
+from pipelines.features.flow.edge_store import EdgeSettings, EdgeShardWriter, EdgeStore, motion_maps
+from pipelines.papers.pretraining.modist_clips import MotionReader, QueryKeyDataset
+from pipelines.papers.pretraining.pretrain_mosi import FrameDataset, PseudoMotion
+from pipelines.runner.plan.plan import Plan
+from pipelines.runner.plan.stage import ADDRESS
+from pipelines.runner.plan.tables import build_table
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.evaluation import ViewsConfig
 from pipelines.settings.pretraining import ModistOptions, MosiOptions

@@ -6,18 +6,18 @@ from pathlib import Path
 
 import torch
 
-from pipelines.flow.edge_store import EdgeStore
+from pipelines.features.flow.edge_store import EdgeStore
 from pipelines.models.backbones import NUM_CHANNELS, Backbone
 from pipelines.models.device import arithmetic
 from pipelines.models.heads import build_classifier
-from pipelines.pretraining.method import Context
+from pipelines.papers.pretraining.method import Context
+from pipelines.papers.training.clip_sources import ClipSource
+from pipelines.papers.training.engine import Batches, CheckpointFolder, Run, on_device, train
+from pipelines.papers.training.optimizer import build_optimizer
+from pipelines.papers.training.tasks import Task
+from pipelines.papers.training.trainer import Training
 from pipelines.settings.pretraining import AnyRecipe
 from pipelines.settings.training import RecipeConfig, ScheduleConfig
-from pipelines.training.clip_sources import ClipSource
-from pipelines.training.engine import Batches, CheckpointFolder, Run, on_device, train
-from pipelines.training.optimizer import build_optimizer
-from pipelines.training.tasks import Task
-from pipelines.training.trainer import Training
 from pipelines.video.frame_store import FrameStore
 from tests.benchmarks.contest import now
 from tests.benchmarks.material import preset_value
@@ -46,7 +46,7 @@ def build_recipe(
         edges=edges,
     )
     objective = chosen.__struct_config__.tag
-    command = importlib.import_module(f"pipelines.pretraining.pretrain_{objective}")
+    command = importlib.import_module(f"pipelines.papers.pretraining.pretrain_{objective}")
     training = command.build(context, chosen)
     training.task.to(device)
     return chosen, training

@@ -23,9 +23,9 @@ import pandas as pd
 from msgspec.structs import replace
 
 import pipelines
-from pipelines.costs import forecast, work
-from pipelines.plan import storage
 from pipelines.runner import cores, snakemake_run, start
+from pipelines.runner.costs import forecast, work
+from pipelines.runner.plan import storage
 
 WORKFLOW = Path(pipelines.__file__).parents[1] / "workflow"
 # Empty files stand in for the videos of each dataset, and each counts as this many.

@@ -11,10 +11,10 @@ import numpy as np
 import torch
 from torchvision.transforms.v2 import functional
 
-from pipelines.clips.clip_dataset import ClipReader, view_crops, view_starts
-from pipelines.clips.sampling import random_starts
-from pipelines.clips.transforms import random_crop, random_window, training_crop
-from pipelines.pretraining.modist_clips import KERNEL_RADIUS_SIGMAS, random_deviation
+from pipelines.features.clips.clip_dataset import ClipReader, view_crops, view_starts
+from pipelines.features.clips.sampling import random_starts
+from pipelines.features.clips.transforms import random_crop, random_window, training_crop
+from pipelines.papers.pretraining.modist_clips import KERNEL_RADIUS_SIGMAS, random_deviation
 from pipelines.settings.evaluation import ViewsConfig
 from pipelines.settings.pretraining import ModistOptions
 from tests.benchmarks.material import videos

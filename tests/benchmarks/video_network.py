@@ -23,6 +23,7 @@ import msgspec
 import numpy as np
 import pandas as pd
 
+from pipelines.features.appearance import read_encoder
 from pipelines.labs.datasets.recordings import Recording
 from pipelines.labs.events import fit_with_video_network as with_video
 from pipelines.labs.events.annotated_recordings import read_annotated_recordings, sources_of
@@ -33,11 +34,10 @@ from pipelines.labs.events.model_selection import best_smoothings
 from pipelines.labs.events.novelty import sampled_frame_rates
 from pipelines.labs.events.training_recordings import held_out_folds
 from pipelines.labs.events.video_scorer import FIELD
-from pipelines.labs.features.appearance import read_encoder
 from pipelines.labs.features.step_settings import StepSettings
 from pipelines.labs.features.step_supply import RESULTS, StepSupply
-from pipelines.plan.events import VIDEO_NETWORKS
-from pipelines.plan.stage import SETTINGS, Stage, Stages
+from pipelines.runner.plan.events import VIDEO_NETWORKS
+from pipelines.runner.plan.stage import SETTINGS, Stage, Stages
 from pipelines.video.frame_times import frame_times
 from pipelines.video.probed_files import read_list
 from tests.benchmarks.event_finders import scores

@@ -4,7 +4,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from pipelines.data import generate_demo
+from pipelines.video.datasets import generate_demo
 from tests.benchmarks.contest import cpu_seconds
 from tests.commands import run_command
 

@@ -4,8 +4,8 @@ import re
 from functools import cache
 from pathlib import Path
 
-from pipelines.plan.rules import wildcard_patterns
-from pipelines.plan.stage import ADDRESS
+from pipelines.runner.plan.rules import wildcard_patterns
+from pipelines.runner.plan.stage import ADDRESS
 from tests.contract.write_artifacts import OWN_LAYOUTS, PAGE, ROOT, File
 
 ROW = r"^\| `(results/\S+)` \| (\S+) \| \[?([^]|]+)\S* \|$"

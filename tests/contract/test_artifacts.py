@@ -18,41 +18,44 @@ import torch
 from PIL import Image
 
 from pipelines import load_artifact
-from pipelines.action_boxes.detection_store import read_detections
-from pipelines.artifacts.image_store import ImageStore
-from pipelines.artifacts.index_artifact import ArtifactRow
-from pipelines.clips.clip_dataset import ViewDataset
-from pipelines.clustering.assign_pseudolabels import DIAGNOSTICS_SCHEMA, PseudoLabels
-from pipelines.clustering.cluster_vectors import VECTOR_DIAGNOSTICS_SCHEMA, read_assignments
-from pipelines.clustering.fit_clusters import read_clusters
-from pipelines.data.listing import read_action_boxes
-from pipelines.data.manifest import read_manifest
-from pipelines.data.pretraining_videos import PretrainingVideo
-from pipelines.data.report_overlap import OVERLAP_SCHEMA
-from pipelines.data.select_source import read_source
-from pipelines.evaluation.prediction_store import read_predictions, read_retrieved
-from pipelines.flow.edge_store import EDGE_INDEX_SCHEMA, EdgeStore
-from pipelines.flow.extract_flow import FlowStore
+from pipelines.features.artifacts.image_store import ImageStore
+from pipelines.features.artifacts.index_artifact import ArtifactRow
+from pipelines.features.clips.clip_dataset import ViewDataset
+from pipelines.features.clustering.assign_pseudolabels import DIAGNOSTICS_SCHEMA, PseudoLabels
+from pipelines.features.clustering.cluster_vectors import (
+    VECTOR_DIAGNOSTICS_SCHEMA,
+    read_assignments,
+)
+from pipelines.features.clustering.fit_clusters import read_clusters
+from pipelines.features.flow.edge_store import EDGE_INDEX_SCHEMA, EdgeStore
+from pipelines.features.flow.extract_flow import FlowStore
+from pipelines.features.trajectories.boxes_store import BoxesTable
+from pipelines.features.trajectories.encode_fisher import stream_vectors
+from pipelines.features.trajectories.fit_encoder import read_encoder
+from pipelines.features.trajectories.sample_descriptors import read_sample
+from pipelines.features.trajectories.track_trajectories import TRACK_INDEX_SCHEMA, TrackReader
+from pipelines.features.trajectories.tracks import TrackBatch
 from pipelines.io.errors import ContractError, PipelineError
 from pipelines.io.features_store import read_features
 from pipelines.io.hdf5 import open_checked, read_text
 from pipelines.io.parquet import read_rows, read_table
 from pipelines.io.provenance import Stamp
+from pipelines.io.upgrade.formats import NewerFormatError
 from pipelines.labs.events.tested_store import read_tested
 from pipelines.labs.features.step_store import StoredSteps
 from pipelines.labs.inference.predict_videos import read_results
 from pipelines.labs.student.label_with_teacher import StudentTarget
 from pipelines.models.weights import load_stored_model
+from pipelines.papers.action_boxes.detection_store import read_detections
+from pipelines.papers.evaluation.prediction_store import read_predictions, read_retrieved
+from pipelines.papers.tables.runs_store import ROW_RUNS_SCHEMA, RUNS_SCHEMA
+from pipelines.papers.training.history_store import HISTORY_SCHEMA
 from pipelines.settings.clips import ClipConfig
-from pipelines.tables.runs_store import ROW_RUNS_SCHEMA, RUNS_SCHEMA
-from pipelines.training.history_store import HISTORY_SCHEMA
-from pipelines.trajectories.boxes_store import BoxesTable
-from pipelines.trajectories.encode_fisher import stream_vectors
-from pipelines.trajectories.fit_encoder import read_encoder
-from pipelines.trajectories.sample_descriptors import read_sample
-from pipelines.trajectories.track_trajectories import TRACK_INDEX_SCHEMA, TrackReader
-from pipelines.trajectories.tracks import TrackBatch
-from pipelines.upgrade.formats import NewerFormatError
+from pipelines.video.datasets.listing import read_action_boxes
+from pipelines.video.datasets.manifest import read_manifest
+from pipelines.video.datasets.pretraining_videos import PretrainingVideo
+from pipelines.video.datasets.report_overlap import OVERLAP_SCHEMA
+from pipelines.video.datasets.select_source import read_source
 from pipelines.video.frame_store import FrameStore, read_frame_index
 from pipelines.video.probed_files import read_probed, read_problems
 from tests.architecture.test_rules import SHARED_COMMANDS

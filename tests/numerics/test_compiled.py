@@ -16,23 +16,23 @@ from pipelines.models.heads import Classifier
 from pipelines.models.memory import inference_batch_size
 from pipelines.models.recomputation import recompute_activations
 from pipelines.models.stages import Backbone
+from pipelines.papers.training.engine import Run, take_step
+from pipelines.papers.training.optimizer import build_optimizer
+from pipelines.papers.training.tasks import Classification
 from pipelines.settings.training import RecipeConfig
-from pipelines.training.engine import Run, take_step
-from pipelines.training.optimizer import build_optimizer
-from pipelines.training.tasks import Classification
 from tests.compiler import needs_compiler
 from tests.joint_objectives import OBJECTIVES, found_by
 
 pytestmark = [pytest.mark.numerics, pytest.mark.slow]
 
 FLOW = """
-from pipelines.flow.tvl1 import Tvl1Solver
+from pipelines.features.flow.tvl1 import Tvl1Solver
 from pipelines.settings.motion import Tvl1Parameters
 parameters = Tvl1Parameters(num_scales=3, num_warps=2, outer_iterations=3, inner_iterations=10)
 result = list(Tvl1Solver(frames[0].shape, parameters).fields(frames))
 """
 TRAJECTORIES = """
-from pipelines.flow.farneback import expand, pyramid_flow
+from pipelines.features.flow.farneback import expand, pyramid_flow
 result = pyramid_flow(*([expand(f.astype(np.float32))] for f in frames))
 """
 SCRIPT = """

@@ -14,14 +14,14 @@ import pandas as pd
 import pytest
 import torch
 
-from pipelines.data.labelled_videos import read_labelled_videos
 from pipelines.models.heads import build_classifier
+from pipelines.papers.training.clip_sources import open_clip_source, training_batches
+from pipelines.papers.training.engine import CheckpointFolder, Run, train
+from pipelines.papers.training.optimizer import build_optimizer
+from pipelines.papers.training.tasks import Classification
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import OptimizerConfig, RecipeConfig, ScheduleConfig
-from pipelines.training.clip_sources import open_clip_source, training_batches
-from pipelines.training.engine import CheckpointFolder, Run, train
-from pipelines.training.optimizer import build_optimizer
-from pipelines.training.tasks import Classification
+from pipelines.video.datasets.labelled_videos import read_labelled_videos
 from tests.tiny_dataset import CLIPS, SPLIT
 
 pytestmark = pytest.mark.numerics

@@ -7,12 +7,16 @@ import numpy as np
 import pytest
 import torch
 
-from pipelines.clustering import kmeans
+from pipelines.features.clustering import kmeans
 from pipelines.io.errors import ConfigError
 from pipelines.labs.events.video_network import StepClassification, VideoNetwork
 from pipelines.labs.features.video_network_inputs import INPUT_SHAPE
 from pipelines.models.device import arithmetic, check_precision
 from pipelines.models.heads import build_classifier
+from pipelines.papers.training.engine import CheckpointFolder, Run, take_step, train
+from pipelines.papers.training.monitors import NonFiniteError
+from pipelines.papers.training.optimizer import build_optimizer
+from pipelines.papers.training.tasks import FeatureDistillation, Mars
 from pipelines.settings.clustering import KmeansConfig
 from pipelines.settings.training import (
     OptimizerConfig,
@@ -20,10 +24,6 @@ from pipelines.settings.training import (
     ScheduleConfig,
     VideoNetworkRecipe,
 )
-from pipelines.training.engine import CheckpointFolder, Run, take_step, train
-from pipelines.training.monitors import NonFiniteError
-from pipelines.training.optimizer import build_optimizer
-from pipelines.training.tasks import FeatureDistillation, Mars
 from tests.joint_objectives import CPU, IDENTITY, NUM_STEPS, OBJECTIVES, KilledError, found_by
 
 # Products are summed in another order, which four steps let drift apart; further with the 8 bits of

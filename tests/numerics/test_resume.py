@@ -5,8 +5,8 @@ import operator
 import pytest
 import torch
 
-from pipelines.clips.clip_dataset import ClipDataset
-from pipelines.training import train_teacher
+from pipelines.features.clips.clip_dataset import ClipDataset
+from pipelines.papers.training import train_teacher
 from tests.commands import run_command
 from tests.joint_objectives import OBJECTIVES, KilledError, found_by
 from tests.tiny_dataset import RECIPE, SPLIT, TinyDataset

@@ -6,22 +6,22 @@ import numpy as np
 import pytest
 import torch
 
-from pipelines.clustering import kmeans
-from pipelines.data import ava, class_subsets, generate_demo
-from pipelines.evaluation import classify_vectors
-from pipelines.flow import edge_store, extract_flow
+from pipelines.features.clustering import kmeans
+from pipelines.features.flow import edge_store, extract_flow
+from pipelines.features.trajectories import boxes_store, encode_fisher, fit_encoder, mixture
 from pipelines.io.errors import PipelineError
 from pipelines.models import backbones, heads
-from pipelines.pretraining import import_weights, memory_bank, modist_clips, pretrain_modist
+from pipelines.papers.evaluation import classify_vectors
+from pipelines.papers.pretraining import import_weights, memory_bank, modist_clips, pretrain_modist
+from pipelines.papers.tables import compare_methods
+from pipelines.papers.training import clip_sources
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.clustering import KmeansConfig
 from pipelines.settings.motion import GmmConfig, PeopleParameters
 from pipelines.settings.pretraining import SourceSubset
 from pipelines.settings.training import LabelsConfig
-from pipelines.tables import compare_methods
-from pipelines.training import clip_sources
-from pipelines.trajectories import boxes_store, encode_fisher, fit_encoder, mixture
 from pipelines.video import probed_files
+from pipelines.video.datasets import ava, class_subsets, generate_demo
 from tests.tiny_dataset import CLIPS
 
 RNG = np.random.default_rng(0)

@@ -6,7 +6,7 @@ import time
 import pandas as pd
 import pytest
 
-from pipelines.data.manifest import shard_of
+from pipelines.video.datasets.manifest import shard_of
 from tests.workflow.conftest import GOOD, MINE_STAGES
 
 pytestmark = pytest.mark.slow

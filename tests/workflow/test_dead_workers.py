@@ -34,7 +34,7 @@ def stalled_worker(run, work):
 
 
 def is_job(process):
-    return "pipelines.training.finetune" in process.cmdline()
+    return "pipelines.papers.training.finetune" in process.cmdline()
 
 
 def test_a_dead_worker_and_ctrl_c_end_a_training_which_then_resumes(smoke, tmp_path):

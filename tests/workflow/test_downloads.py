@@ -23,7 +23,7 @@ def test_only_unfinished_shards_wait_for_a_download(smoke, tmp_path):
     downloads = [(*job["name"], *job["need"]) for module, job in commands if "fetch" in module]
     assert sorted(downloads) == [("raft-things", "optional"), ("raft-things", "required")]
 
-    (flow,) = dict(commands)["pipelines.flow.extract_flow"]["out"]
+    (flow,) = dict(commands)["pipelines.features.flow.extract_flow"]["out"]
     (work.folder / flow).parent.mkdir(parents=True)
     (work.folder / flow).touch()
     jobs = work.counts(shard, shard.replace("0000-of", "0001-of"), other_dataset)

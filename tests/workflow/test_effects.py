@@ -24,13 +24,13 @@ import pandas as pd
 import pytest
 import torch
 
-from pipelines.flow.raft import RaftNetwork
+from pipelines.features.flow.raft import RaftNetwork
 from pipelines.io.command import Output, read_arguments
 from pipelines.io.errors import PipelineError
-from pipelines.plan.key_names import config_key, stages_behind
-from pipelines.plan.plan import Plan
-from pipelines.plan.stage import ADDRESS, Stage
-from pipelines.plan.table_rows import find_row, row_config
+from pipelines.runner.plan.key_names import config_key, stages_behind
+from pipelines.runner.plan.plan import Plan
+from pipelines.runner.plan.stage import ADDRESS, Stage
+from pipelines.runner.plan.table_rows import find_row, row_config
 from pipelines.settings.load import read_settings
 from pipelines.settings.sections import at_path, leaves, replaced
 from pipelines.settings.usage import RGB_KEYS, Usage

@@ -13,21 +13,21 @@ import pytest
 import yaml
 
 from pipelines import load_artifact
-from pipelines.artifacts.fisher_table import is_fisher_table
-from pipelines.artifacts.image_folder import ImageFolder
 from pipelines.cli.extract_inputs import find_videos
 from pipelines.cli.extract_settings import (
     dataset_name,
     updated_settings,
 )
 from pipelines.cli.main import build_parser, main
-from pipelines.data import catalog
-from pipelines.flow.methods import build_flow
+from pipelines.features.artifacts.fisher_table import is_fisher_table
+from pipelines.features.artifacts.image_folder import ImageFolder
+from pipelines.features.flow.methods import build_flow
 from pipelines.io.errors import ConfigError
+from pipelines.runner.datasets import catalog
 from pipelines.settings.motion import FlowConfig, RaftParameters
 from pipelines.video.decoding import VideoReader
 from pipelines.video.video_files import find_video_files
-from tests.unit.flow.test_reach import pan
+from tests.unit.features.flow.test_reach import pan
 from tests.workflow.workspace import REPOSITORY, Workspace
 
 PAGE = (REPOSITORY / "docs/extract.md").read_text("utf-8")

@@ -11,10 +11,10 @@ import pytest
 import torch
 import yaml
 
-from pipelines.action_boxes.detection_store import average_precisions, read_detections
-from pipelines.flow.raft import RaftNetwork
+from pipelines.features.flow.raft import RaftNetwork
 from pipelines.models.onnx_runtime import PROVIDER_VARIABLE
-from pipelines.training.history_store import read_history
+from pipelines.papers.action_boxes.detection_store import average_precisions, read_detections
+from pipelines.papers.training.history_store import read_history
 from tests.encoders import write_encoder, write_image_network
 from tests.own_code import OBJECTIVE
 from tests.simulated_cuda.device import REPORT

@@ -77,7 +77,7 @@ def test_table5_equals_a_local_run_after_ctrl_c_and_a_time_limit(tmp_path):
         for process in psutil.process_iter():
             with suppress(psutil.Error):
                 is_here = process.cwd() == str(project.folder)
-                if is_here and "pipelines.training.finetune" in process.cmdline():
+                if is_here and "pipelines.papers.training.finetune" in process.cmdline():
                     process.suspend()
 
     def queued():

@@ -266,7 +266,7 @@ def test_a_raised_version_reruns_its_command_and_what_follows(smoke, tmp_path):
 def with_raised_version(smoke, tmp_path):
     """The finished run, seen by a copy of the code in which clusters have another version."""
     code = copied_code(tmp_path / "code")
-    command = code / "pipelines/clustering/fit_clusters.py"
+    command = code / "pipelines/features/clustering/fit_clusters.py"
     command.write_text(f"{command.read_text()}\nRESULTS_VERSION = 99\n")
     return type(smoke)(smoke.folder, code, smoke.base)
 

@@ -6,7 +6,7 @@ import pandas as pd
 import pytest
 
 from pipelines import load_model
-from pipelines.evaluation.prediction_store import read_predictions
+from pipelines.papers.evaluation.prediction_store import read_predictions
 
 pytestmark = pytest.mark.slow
 

@@ -11,12 +11,12 @@ import yaml
 from pipelines import evaluate
 from pipelines.cli.extract_inputs import find_videos
 from pipelines.cli.pretrain_settings import read_file
-from pipelines.data.labelled_videos import read_labelled_videos
-from pipelines.data.manifest import read_manifest
 from pipelines.io.errors import PipelineError
 from pipelines.io.parquet import read_columns, read_stamp
 from pipelines.labs.events.tested_store import read_tested
 from pipelines.models.weights import load_stored_model
+from pipelines.video.datasets.labelled_videos import read_labelled_videos
+from pipelines.video.datasets.manifest import read_manifest
 from tests.encoders import write_image_network
 from tests.films import copy_packets
 from tests.workflow.test_pretrain import motion

@@ -15,8 +15,8 @@ import pytest
 
 from pipelines.io.progress import RESUMED
 from pipelines.models.export_backbone import export_backbone
-from pipelines.plan.kept_checkpoints import NORMALISATION
 from pipelines.runner.clean import clean
+from pipelines.runner.plan.kept_checkpoints import NORMALISATION
 from pipelines.settings.sections import merged
 from tests.workflow.test_interruption import wait_until
 from tests.workflow.workspace import REPOSITORY, environment

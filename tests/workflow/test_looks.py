@@ -3,7 +3,7 @@
 import pandas as pd
 import pytest
 
-from pipelines.labs.features.appearance import read_encoder
+from pipelines.features.appearance import read_encoder
 from tests.encoders import write_encoder
 from tests.workflow.workspace import Workspace
 

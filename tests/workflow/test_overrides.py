@@ -19,7 +19,7 @@ def settings_of(work, launcher, *options, directory="."):
     """Return the settings of the fine-tuning that a dry run plans."""
     answer = work.execute([*launcher, MODEL, "-n", "-p", "--directory", directory, *options])
     assert answer.returncode == 0, answer.stdout
-    path = re.search(r"pipelines.training.finetune (\S+)", answer.stdout)[1]
+    path = re.search(r"pipelines.papers.training.finetune (\S+)", answer.stdout)[1]
     return json.loads((work.folder / directory / path).read_text())["settings"]
 
 

@@ -10,8 +10,8 @@ import yaml
 
 from pipelines import PipelineError, load_model
 from pipelines.io.progress import RESUMED
-from pipelines.training.history_remarks import DIVIDED, history_remarks
-from pipelines.training.history_store import read_history
+from pipelines.papers.training.history_remarks import DIVIDED, history_remarks
+from pipelines.papers.training.history_store import read_history
 from tests.own_code import NET, OBJECTIVE
 from tests.workflow.workspace import REPOSITORY, environment
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from pipelines.costs import estimates, work
-from pipelines.costs.build_plan import BuildPlan
 from pipelines.io.command import filled
+from pipelines.runner.costs import estimates, work
+from pipelines.runner.costs.build_plan import BuildPlan
 from tests.papers import write_papers_datasets
 from tests.workflow.workspace import Workspace
 
@@ -20,7 +20,7 @@ def papers(tmp_path_factory):
     work = Workspace.create(tmp_path_factory.mktemp("papers") / "work", {"views": views})
     write_papers_datasets(work.folder / "data")
     jobs = dict(work.arguments_of_jobs("results/ucf101_plan.csv"))
-    arguments = filled(BuildPlan, jobs["pipelines.costs.build_plan"] | {"out": "plan.csv"})
+    arguments = filled(BuildPlan, jobs["pipelines.runner.costs.build_plan"] | {"out": "plan.csv"})
     return {paper.name: paper for paper in arguments.papers}
 
 

@@ -6,9 +6,9 @@ from collections import Counter
 
 import pytest
 
-from pipelines.costs.build_plan import BuildPlan
-from pipelines.costs.estimates import datasets_of, estimate
 from pipelines.io.command import filled
+from pipelines.runner.costs.build_plan import BuildPlan
+from pipelines.runner.costs.estimates import datasets_of, estimate
 from tests.workflow.workspace import REPOSITORY, environment, write_ucf101
 
 pytestmark = pytest.mark.slow
@@ -21,7 +21,9 @@ SPLITS = ["split1", "split2"]
 def check(work, target):
     """Compare a plan with a dry run of Table 5, rule by rule, and its labels with each other."""
     commands = dict(work.arguments_of_jobs(f"results/{target}_plan.csv"))
-    jobs = filled(BuildPlan, commands["pipelines.costs.build_plan"] | {"out": "plan.csv"}).jobs
+    jobs = filled(
+        BuildPlan, commands["pipelines.runner.costs.build_plan"] | {"out": "plan.csv"}
+    ).jobs
     counts = Counter()
     for group in jobs:
         counts[group.rule] += group.num_jobs

@@ -15,10 +15,13 @@ from pipelines import evaluate, load_backbone
 from pipelines.cli.extract_inputs import find_videos
 from pipelines.cli.main import build_parser, main
 from pipelines.cli.pretrain_settings import for_few_videos, read_file
-from pipelines.data.pretraining_videos import find_pretraining_videos, write_pretraining_videos
-from pipelines.data.select_source import read_source
 from pipelines.io.errors import ConfigError
 from pipelines.models.weights import load_stored_model
+from pipelines.video.datasets.pretraining_videos import (
+    find_pretraining_videos,
+    write_pretraining_videos,
+)
+from pipelines.video.datasets.select_source import read_source
 from tests.workflow.workspace import REPOSITORY, Workspace
 
 PAGE = (REPOSITORY / "docs/pretrain.md").read_text("utf-8")

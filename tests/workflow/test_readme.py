@@ -10,9 +10,9 @@ import yaml
 
 from pipelines import paired_gains
 from pipelines.cli.main import build_parser
+from pipelines.papers.tables.publication import one_decimal
 from pipelines.settings.load import read_settings
 from pipelines.settings.sections import merged
-from pipelines.tables.publication import one_decimal
 from tests.systems.test_own_videos import write_video
 from tests.workflow.workspace import REPOSITORY
 
@@ -48,7 +48,7 @@ def test_the_demo_measures_every_implemented_row(workspace, name):
 
     jobs = dict(workspace(**example).arguments_of_jobs("results/demo_table5.csv"))
 
-    rows = jobs["pipelines.tables.build_table"]["rows"]
+    rows = jobs["pipelines.papers.tables.build_table"]["rows"]
     measured = [row["method"] for row in rows if row["runs"]]
     assert measured == example["targets"]["demo"]["methods"]
 

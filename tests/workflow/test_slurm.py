@@ -28,7 +28,7 @@ pytestmark = pytest.mark.slow
 
 TABLE = "results/smoke_table5.csv"
 EVENTS = "results/events/days/new.csv"
-FINETUNE = "pipelines.training.finetune"
+FINETUNE = "pipelines.papers.training.finetune"
 PROFILE = REPOSITORY / "workflow/profiles/slurm"
 SNAKEMAKE = (sys.executable, str(REPOSITORY / "tests/workflow/asking_often.py"))
 OPTIONS = (

@@ -5,7 +5,7 @@ import shutil
 import pandas as pd
 import pytest
 
-from pipelines.data.select_source import read_source
+from pipelines.video.datasets.select_source import read_source
 from tests.footage import converted, footage, write
 
 pytestmark = pytest.mark.slow

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import yaml
 
-from pipelines.plan.stage import ADDRESS
+from pipelines.runner.plan.stage import ADDRESS
 from pipelines.settings.sections import Section, merged
 from tests.workflow.forked import REPOSITORY, run_snakemake
 from tests.workflow.warm import python_folder

@@ -18,6 +18,8 @@ import msgspec
 from pipelines.io.atomic import sibling
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.file_identity import file_digest, sampled_digest
+from pipelines.io.upgrade.formats import MALFORMED, migrate_json
+from pipelines.io.upgrade.reviews import SIDECAR_MIGRATIONS, Tables
 from pipelines.labs.annotations.edited_names import Names, current_classes, current_subjects
 from pipelines.labs.annotations.intervals import Span, without
 from pipelines.labs.annotations.observation import Annotations, CodingScheme, Observation
@@ -25,8 +27,6 @@ from pipelines.labs.annotations.search_record import SearchRecord
 from pipelines.labs.annotations.sheets import EventFile
 from pipelines.labs.annotations.skipped import Skipped, animal_in
 from pipelines.labs.annotations.timed_events import NOTHING, Event
-from pipelines.upgrade.formats import MALFORMED, migrate_json
-from pipelines.upgrade.reviews import SIDECAR_MIGRATIONS, Tables
 from pipelines.video.video_names import matching_names
 
 SIGNATURE = b'{"states": '  # The first bytes of every sidecar file.

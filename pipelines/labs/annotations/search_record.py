@@ -8,11 +8,11 @@ from typing import Literal, NamedTuple
 import msgspec
 
 from pipelines.io.file_identity import digest_of
+from pipelines.io.upgrade.formats import MALFORMED, migrate_json
+from pipelines.io.upgrade.reviews import RECORD_MIGRATIONS
 from pipelines.labs.annotations.bouts import NO_CRITERION, BoutCriterion
 from pipelines.labs.annotations.intervals import Span
 from pipelines.labs.annotations.timed_events import Event
-from pipelines.upgrade.formats import MALFORMED, migrate_json
-from pipelines.upgrade.reviews import RECORD_MIGRATIONS
 
 # The key of this metadata in a BORIS project, and the name of its property in an ELAN file.
 SEARCH_KEY = "motion_find"

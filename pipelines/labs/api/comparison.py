@@ -192,10 +192,10 @@ def _write(
     content: Mapping[str, object],
 ) -> None:
     # Imported here, since these modules are slow to load.
+    from pipelines.features.reports.clips import rendered
     from pipelines.labs.web_pages import TEMPLATES
     from pipelines.labs.web_pages.total_plots import plot_agreement
     from pipelines.labs.web_pages.totals_section import render_totals
-    from pipelines.reports.clips import rendered
 
     files, totals, cells = {}, compare_totals(paired, units), agreement_cells(table)
     if "plot" in outputs:

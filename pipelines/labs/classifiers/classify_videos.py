@@ -8,10 +8,7 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.data.labelled_videos import LabelledVideos, read_labelled_videos, scored_videos
-from pipelines.data.manifest import LABELLED_ROLES, ProbedVideo, read_manifest
-from pipelines.data.select_source import read_source
-from pipelines.evaluation.prediction_store import PredictionRow, top1_percent, write_predictions
+from pipelines.features.motion_grid import SHAPE
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.features_store import FeatureStore, VideoFeatures, read_features
 from pipelines.io.file_identity import digest_of
@@ -25,10 +22,21 @@ from pipelines.labs.classifiers.fit_store import write_fit
 from pipelines.labs.classifiers.methods import fit
 from pipelines.labs.classifiers.motion_match import COMPARISONS
 from pipelines.labs.classifiers.unlabelled_clips import ClipFolder, UnlabelledUse, screen
-from pipelines.labs.features.motion_grid import SHAPE
+from pipelines.papers.evaluation.prediction_store import (
+    PredictionRow,
+    top1_percent,
+    write_predictions,
+)
 from pipelines.settings.evaluation import ScoredRole
 from pipelines.settings.training import LabelsConfig, ValidationConfig
 from pipelines.settings.values import MOTION_HEIGHT
+from pipelines.video.datasets.labelled_videos import (
+    LabelledVideos,
+    read_labelled_videos,
+    scored_videos,
+)
+from pipelines.video.datasets.manifest import LABELLED_ROLES, ProbedVideo, read_manifest
+from pipelines.video.datasets.select_source import read_source
 
 ByVideo = dict[str, NDArray[np.floating]]  # features by video id
 

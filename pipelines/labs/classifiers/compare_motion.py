@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from pipelines.features.motion_grid import SHAPE
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.io.features_store import (
@@ -16,7 +17,6 @@ from pipelines.io.features_store import (
 from pipelines.io.file_identity import digest_of
 from pipelines.io.progress import Progress
 from pipelines.labs.classifiers import motion_match
-from pipelines.labs.features.motion_grid import SHAPE
 
 # Similarities do not depend on labels, so relabelling reuses this cache.
 CACHE = CACHES["compare_motion"]

@@ -14,7 +14,7 @@ from torch.nn import functional
 from pipelines.io.arrays import Arrays, FloatArray
 from pipelines.labs.classifiers.feature_classifier import FeatureClassifier, Score, TrainingVideos
 from pipelines.labs.classifiers.linear_probe import Features, LinearProbe, NeighbourProbe
-from pipelines.training.optimizer import without_capture_check
+from pipelines.papers.training.optimizer import without_capture_check
 
 # Tuned on UT-Interaction's test clips, with features of a person detector (YOLOX-nano).
 NUM_STEPS, BATCH_SIZE = 300, 32

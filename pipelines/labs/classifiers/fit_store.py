@@ -8,8 +8,8 @@ from safetensors import safe_open
 from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import write_bytes
 from pipelines.io.features_store import packed
-from pipelines.upgrade.formats import migrate
-from pipelines.upgrade.models import FIT_MIGRATIONS, Fit
+from pipelines.io.upgrade.formats import migrate
+from pipelines.io.upgrade.models import FIT_MIGRATIONS, Fit
 
 
 def write_fit(path: Path, metadata: Mapping[str, str], arrays: Arrays) -> None:

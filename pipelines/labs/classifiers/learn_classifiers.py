@@ -10,12 +10,12 @@ from typing import Any
 
 import msgspec
 
-from pipelines.data import report_overlap, select_source
 from pipelines.io.command import Arguments, Files, Output, filled, run
 from pipelines.io.features_store import read_features
 from pipelines.io.progress import Progress
 from pipelines.labs.classifiers import classify_videos, compare_motion
 from pipelines.labs.classifiers.run_list import write_run_list
+from pipelines.video.datasets import report_overlap, select_source
 
 
 class Run(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -15,8 +15,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.io.arrays import FloatArray, IntArray
-from pipelines.labs.features.motion_grid import (
+from pipelines.features.motion_grid import (
     EDGES,
     MOTION,
     NUM_COLUMNS,
@@ -26,6 +25,7 @@ from pipelines.labs.features.motion_grid import (
     SHAPE,
     mirrored,
 )
+from pipelines.io.arrays import FloatArray, IntArray
 
 
 class Comparison(NamedTuple):

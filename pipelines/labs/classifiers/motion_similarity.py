@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from pipelines.features.motion_grid import MOTION, SHAPE
 from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray, IntArray, below
 from pipelines.labs.classifiers.calibration import best_factor
 from pipelines.labs.classifiers.familiarity import HeldOut, class_folds, least_familiarity
@@ -35,7 +36,6 @@ from pipelines.labs.classifiers.motion_match import (
     references_of,
     similarities,
 )
-from pipelines.labs.features.motion_grid import MOTION, SHAPE
 
 log = logging.getLogger(__name__)
 

@@ -14,9 +14,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
-from pipelines.data.held_out_videos import held_out_clips, shown_clips
-from pipelines.data.manifest import ProbedVideo, read_manifest
-from pipelines.data.splits import videos_in_role
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import ConfigError, PipelineError, UnreadableVideoError
 from pipelines.io.features_store import CACHES, FeatureStore, cached_arrays
@@ -24,6 +21,9 @@ from pipelines.io.provenance import results_version
 from pipelines.labs.datasets.class_folders import recordings_of
 from pipelines.labs.datasets.scene_groups import describe_scenes
 from pipelines.settings.datasets import CsvOptions
+from pipelines.video.datasets.held_out_videos import held_out_clips, shown_clips
+from pipelines.video.datasets.manifest import ProbedVideo, read_manifest
+from pipelines.video.datasets.splits import videos_in_role
 from pipelines.video.probed_files import ProbedFile, read_probed
 
 if TYPE_CHECKING:

@@ -8,8 +8,6 @@ from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.data.listing import one_per_id
-from pipelines.data.manifest import video_id_of
 from pipelines.io.csv_rows import composed
 from pipelines.io.errors import ConfigError, listed
 from pipelines.labs.annotations.annotation_table import (
@@ -27,6 +25,8 @@ from pipelines.labs.annotations.annotation_table import (
 )
 from pipelines.labs.tracks.track_files import why_no_recordings
 from pipelines.settings.datasets import CsvOptions
+from pipelines.video.datasets.listing import one_per_id
+from pipelines.video.datasets.manifest import video_id_of
 from pipelines.video.duplicates import backups, pairs_of_copies
 from pipelines.video.frame_folders import MIN_FRAMES
 from pipelines.video.video_files import (

@@ -6,7 +6,6 @@ from typing import NamedTuple
 
 import msgspec
 
-from pipelines.data.listing import nameable_files
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import command_line
 from pipelines.labs.annotations.annotation_table import (
@@ -27,6 +26,7 @@ from pipelines.labs.datasets.table_draft import describe_missing
 from pipelines.labs.datasets.table_sync import TableSync
 from pipelines.labs.datasets.user_table import check_user_table
 from pipelines.settings.datasets import CsvOptions
+from pipelines.video.datasets.listing import nameable_files
 
 
 class LabelledClip(NamedTuple):

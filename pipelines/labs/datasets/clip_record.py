@@ -8,13 +8,13 @@ import msgspec
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import DatasetError
 from pipelines.io.file_identity import digest_if_present, digest_of
+from pipelines.io.upgrade.clip_record import MIGRATIONS, read_stored
+from pipelines.io.upgrade.formats import MALFORMED, migrate_json
 from pipelines.labs.annotations.annotation_table import (
     is_user_written,
     read_annotations,
     record_path,
 )
-from pipelines.upgrade.clip_record import MIGRATIONS, read_stored
-from pipelines.upgrade.formats import MALFORMED, migrate_json
 
 
 class Content(msgspec.Struct, frozen=True, array_like=True):

@@ -11,11 +11,11 @@ from pathlib import Path
 import numpy as np
 from scipy.cluster.hierarchy import DisjointSet
 
-from pipelines.data.listing_cache import Digests, read_cache, write_cache
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.file_identity import digest_of
 from pipelines.io.threads import in_order, num_processors
 from pipelines.video.container import video_seconds
+from pipelines.video.datasets.listing_cache import Digests, read_cache, write_cache
 from pipelines.video.decoding import VideoReader
 from pipelines.video.shared_footage import DURATION_TOLERANCE_SECONDS, whole_copies
 from pipelines.video.thumbnails import CLIP_FPS, READ_PX, SIDE_PX, Thumbnails, read_thumbnails

@@ -3,11 +3,11 @@
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
-from pipelines.data.manifest import Video
-from pipelines.data.splits import draw_folds
 from pipelines.io.csv_rows import composed
 from pipelines.labs.annotations.annotation_table import ROLE, Rows
 from pipelines.settings.datasets import CsvOptions
+from pipelines.video.datasets.manifest import Video
+from pipelines.video.datasets.splits import draw_folds
 
 NUM_FOLDS = 5
 # A dataset with more labelled clips than this gets one split instead of k-fold cross-validation.

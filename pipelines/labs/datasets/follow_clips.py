@@ -10,8 +10,6 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.data.listing import nameable_files
-from pipelines.data.manifest import video_id_of
 from pipelines.io.atomic import check_unedited, write_bytes
 from pipelines.io.csv_rows import Form, composed, csv_bytes
 from pipelines.io.errors import ConfigError, DatasetError, listed
@@ -48,6 +46,8 @@ from pipelines.labs.datasets.row_owners import find_owners, take_rows
 from pipelines.labs.datasets.scene_groups import infer_groups, named_group, scene_of
 from pipelines.labs.datasets.table_backup import back_up, changes_entries
 from pipelines.settings.datasets import CsvOptions
+from pipelines.video.datasets.listing import nameable_files
+from pipelines.video.datasets.manifest import video_id_of
 from pipelines.video.video_files import path_cell
 
 

@@ -6,11 +6,11 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from pipelines.data.listing import nameable_files
-from pipelines.data.manifest import video_id_of
 from pipelines.io.errors import RECORDING_ERRORS, raise_machine_error
 from pipelines.io.file_identity import sampled_digest, state_and_inode
 from pipelines.labs.datasets.clip_record import Clip, Content, Record
+from pipelines.video.datasets.listing import nameable_files
+from pipelines.video.datasets.manifest import video_id_of
 from pipelines.video.frame_folders import fingerprint
 from pipelines.video.video_files import path_from
 

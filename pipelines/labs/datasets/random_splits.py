@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pipelines.data.catalog import explain_permission_error, options_of
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError
+from pipelines.io.upgrade.formats import NewerFormatError
 from pipelines.labs.annotations.annotation_table import (
     AnnotationTable,
     Rows,
@@ -46,8 +46,9 @@ from pipelines.labs.datasets.table_draft import (
 )
 from pipelines.labs.datasets.table_sync import TableSync
 from pipelines.labs.datasets.user_table import check_user_table
+from pipelines.settings.checks import converted
 from pipelines.settings.datasets import CsvOptions
-from pipelines.upgrade.formats import NewerFormatError
+from pipelines.video.datasets.listing import explain_permission_error
 from pipelines.video.video_files import path_cell
 
 log = logging.getLogger(__name__)
@@ -61,9 +62,9 @@ def update_annotations(
     Other datasets are ignored. For a dry run, pass `copy`: a changed table is written there, and
     nothing else is modified. `pools` are the project's folders of unlabelled clips.
     """
-    _, options = options_of(name, stanza)
-    if not isinstance(options, CsvOptions):
+    if stanza.get("adapter") != "csv":
         return []
+    options = converted(stanza, CsvOptions, f"datasets.{name}")
     root = Path(options.root)
     path = table_path(root, options)
 

@@ -13,10 +13,6 @@ from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.data.listing import Listing
-from pipelines.data.listing_cache import Digests, read_cache, write_cache
-from pipelines.data.manifest import EXCLUDED, LABELLED_ROLES, WITHHELD, Video
-from pipelines.data.splits import split_names_of, videos_in_role
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.file_identity import file_state
 from pipelines.labs.annotations.annotation_table import AnnotationTable, Rows
@@ -24,6 +20,10 @@ from pipelines.labs.datasets.class_folders import DECLARATION, INDEPENDENT, reco
 from pipelines.labs.datasets.clip_columns import find_units
 from pipelines.labs.datasets.scene_groups import CACHE_VERSION, infer_groups, is_divided, scene_of
 from pipelines.settings.datasets import CsvOptions
+from pipelines.video.datasets.listing import Listing
+from pipelines.video.datasets.listing_cache import Digests, read_cache, write_cache
+from pipelines.video.datasets.manifest import EXCLUDED, LABELLED_ROLES, WITHHELD, Video
+from pipelines.video.datasets.splits import split_names_of, videos_in_role
 from pipelines.video.frame_folders import fingerprint
 from pipelines.video.identical_clips import frames_digest, with_equal_frames
 

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from pipelines.features.appearance import ImageEncoder
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.labs.annotations.intervals import merged, within, without
 from pipelines.labs.annotations.skipped import Skipped
@@ -14,7 +15,6 @@ from pipelines.labs.datasets.recordings import Recording, crop_mode_of, in_secon
 from pipelines.labs.events.event_volumes import volume_readers
 from pipelines.labs.events.training_recordings import AnnotatedRecording
 from pipelines.labs.events.video_scorer import VideoInputs
-from pipelines.labs.features.appearance import ImageEncoder
 from pipelines.labs.features.step_features import StepFeatures
 from pipelines.labs.features.step_settings import StepSettings
 from pipelines.labs.features.step_source import StepSource

@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from pipelines.features.motion_crop import READ_SIZE, moving_part, part_volume, small
+from pipelines.features.motion_volume import motion_between, open_motion, usual_fps
 from pipelines.io.arrays import FloatArray
 from pipelines.io.threads import in_order
 from pipelines.labs.annotations.timed_events import Event, with_length
 from pipelines.labs.classifiers.motion_similarity import balanced_sample
 from pipelines.labs.events.streaming import VolumeReader
 from pipelines.labs.features.extract_steps import crops_of
-from pipelines.labs.features.motion_crop import READ_SIZE, moving_part, part_volume, small
-from pipelines.labs.features.motion_volume import motion_between, open_motion, usual_fps
 from pipelines.labs.features.step_source import StepSource
 from pipelines.labs.tracks.crops import TrackCrop, by_subject
 from pipelines.video.decoding import grey, resized

@@ -20,9 +20,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from pipelines.io.arrays import FloatArray, IntArray
-from pipelines.labs.annotations.intervals import Span
-from pipelines.labs.features.motion_windows import (
+from pipelines.features.motion_windows import (
     BLOCK_STEPS,
     CONTEXT,
     NUM_PARTS,
@@ -30,6 +28,8 @@ from pipelines.labs.features.motion_windows import (
     motion_features,
     window_means,
 )
+from pipelines.io.arrays import FloatArray, IntArray
+from pipelines.labs.annotations.intervals import Span
 from pipelines.labs.features.step_features import StepFeatures, field_names
 
 # The grid cells are sorted by frame difference, largest first, and the values at these ranks are

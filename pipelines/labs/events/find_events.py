@@ -12,12 +12,14 @@ from statistics import fmean
 import msgspec
 import numpy as np
 
+from pipelines.features.appearance import ImageEncoder
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError
 from pipelines.io.file_identity import size_and_time
 from pipelines.io.progress import Progress
 from pipelines.io.system import interruptible
 from pipelines.io.threads import num_processors, on_a_core
 from pipelines.io.unfinished import Unfinished
+from pipelines.io.upgrade.reviews import DETECTIONS_MIGRATIONS
 from pipelines.labs.annotations.intervals import Span
 from pipelines.labs.annotations.search_record import SearchRecord
 from pipelines.labs.annotations.timed_events import NOTHING
@@ -38,7 +40,6 @@ from pipelines.labs.events.novelty import (
 )
 from pipelines.labs.events.smoothing import true_runs
 from pipelines.labs.events.streaming import StreamingDetector
-from pipelines.labs.features.appearance import ImageEncoder
 from pipelines.labs.features.frame_rates import on_frame_rate
 from pipelines.labs.features.step_features import absent_steps
 from pipelines.labs.features.step_source import StepSource
@@ -50,7 +51,6 @@ from pipelines.labs.tracks.crops import required_tracks
 from pipelines.labs.tracks.recording_times import read_timeline
 from pipelines.labs.tracks.track_reading import read_box_warnings
 from pipelines.labs.tracks.tracks import CropMode
-from pipelines.upgrade.reviews import DETECTIONS_MIGRATIONS
 from pipelines.video.frame_size import on_small_frames
 from pipelines.video.pause_setting import read_pause_setting
 

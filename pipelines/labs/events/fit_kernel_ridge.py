@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from pipelines.features.motion_windows import mirrored
 from pipelines.io.arrays import FloatArray
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.events import detector
@@ -16,7 +17,6 @@ from pipelines.labs.events.feature_sets import LOOKS, MOTION, FeatureSet
 from pipelines.labs.events.kernel_ridge import KernelRidge, KernelSpace
 from pipelines.labs.events.training_set import TrainingSet, owners_of
 from pipelines.labs.events.viterbi import Run
-from pipelines.labs.features.motion_windows import mirrored
 
 
 class HeldOut(NamedTuple):

@@ -7,14 +7,14 @@ import msgspec
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import reading_artifact
+from pipelines.io.upgrade.formats import MALFORMED, migrate_json
+from pipelines.io.upgrade.reviews import DETECTIONS_MIGRATIONS
 from pipelines.labs.annotations.skipped import NONE_SKIPPED, Skipped
 from pipelines.labs.events.detections import Detections, none_usable
 from pipelines.labs.events.event_exports import write_events
 from pipelines.labs.events.find_events import StoredSearch
 from pipelines.labs.observations.time_budget import budget_bytes
 from pipelines.settings.values import BIN_SECONDS
-from pipelines.upgrade.formats import MALFORMED, migrate_json
-from pipelines.upgrade.reviews import DETECTIONS_MIGRATIONS
 
 
 class SearchedRecordings(Arguments):

@@ -11,8 +11,8 @@ from typing import NamedTuple, Self
 import numpy as np
 from numpy.typing import NDArray
 
+from pipelines.features.motion_windows import mirrored, parts_of
 from pipelines.io.arrays import Arrays, FloatArray
-from pipelines.labs.features.motion_windows import mirrored, parts_of
 
 RIDGE = 0.1
 # Each block of motion features is divided by its L2 norm plus this fraction of its mean norm.

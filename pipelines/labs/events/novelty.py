@@ -12,11 +12,11 @@ from pathlib import Path
 
 import numpy as np
 
+from pipelines.features.motion_volume import open_motion
 from pipelines.io.arrays import FloatArray
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.labs.features.frame_pairs import GREY_SIZE
 from pipelines.labs.features.frame_rates import SAMPLE_SECONDS, rate_at
-from pipelines.labs.features.motion_volume import open_motion
 from pipelines.labs.features.step_features import StepFeatures, absent_steps, field_names
 
 # A scene counts as out of distribution if its novelty score is above this.

@@ -7,10 +7,10 @@ from pathlib import Path
 import numpy as np
 from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
+from pipelines.features.appearance import ImageEncoder
 from pipelines.labs.events.detector import EventDetector
 from pipelines.labs.events.event_volumes import event_volume
 from pipelines.labs.events.video_scorer import VideoInputs, with_probabilities
-from pipelines.labs.features.appearance import ImageEncoder
 from pipelines.labs.features.extract_steps import Extractor, crops_of
 from pipelines.labs.features.step_source import StepSource
 from pipelines.labs.tracks.crops import by_subject

@@ -8,6 +8,8 @@ from typing import NamedTuple
 import msgspec
 
 from pipelines.io.parquet import read_rows, read_stamp, write_rows
+from pipelines.io.upgrade.formats import migrate
+from pipelines.io.upgrade.models import RECORDS_MIGRATIONS
 from pipelines.labs.annotations.intervals import merged
 from pipelines.labs.annotations.skipped import NONE_SKIPPED, Skipped
 from pipelines.labs.annotations.timed_events import Event
@@ -15,8 +17,6 @@ from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.tested_recordings import Tested, pairs_of
 from pipelines.labs.observations.metrics import Agreement
 from pipelines.labs.observations.validation import Validation
-from pipelines.upgrade.formats import migrate
-from pipelines.upgrade.models import RECORDS_MIGRATIONS
 
 
 class _Row(NamedTuple):

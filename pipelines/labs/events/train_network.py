@@ -25,11 +25,11 @@ from pipelines.labs.features.step_store import by_recording
 from pipelines.labs.features.video_network_inputs import COLOURS, HORIZONTAL_CHANNELS, INPUT_SHAPE
 from pipelines.models.device import check_precision
 from pipelines.models.onnx_export import Signature, onnx_bytes
+from pipelines.papers.training import engine
+from pipelines.papers.training.optimizer import build_optimizer
+from pipelines.papers.training.tasks import Batch
+from pipelines.papers.training.trainer import checkpoint_seconds, prepare
 from pipelines.settings.training import SEQUENCE_STEPS, VideoNetworkRecipe
-from pipelines.training import engine
-from pipelines.training.optimizer import build_optimizer
-from pipelines.training.tasks import Batch
-from pipelines.training.trainer import checkpoint_seconds, prepare
 from pipelines.video.probed_files import read_list
 
 # Steps are sampled in proportion to their class's frequency to this power.

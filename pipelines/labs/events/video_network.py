@@ -14,7 +14,7 @@ from torch import Tensor, nn
 
 from pipelines.labs.events.video_scorer import CONTEXT_STEPS
 from pipelines.labs.features.video_network_inputs import INPUT_SHAPE
-from pipelines.training.tasks import Batch, Task
+from pipelines.papers.training.tasks import Batch, Task
 
 NUM_CHANNELS = 64
 # With these dilations and `nearby`, the receptive field extends `CONTEXT_STEPS` to each side.

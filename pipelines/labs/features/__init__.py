@@ -1,1 +1,1 @@
-"""Motion and appearance features of clips and recordings."""
+"""Features of recordings at each time step: motion, appearance and keypoints."""

@@ -3,10 +3,10 @@
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
+from pipelines.features.appearance import ImageEncoder, read_encoder
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.io.progress import Progress
-from pipelines.labs.features.appearance import ImageEncoder, read_encoder
 from pipelines.labs.features.step_features import StepFeatures, read_step_features
 from pipelines.labs.features.step_source import StepSource
 from pipelines.labs.features.step_store import Digests, is_worth_retrying, problem_of, write_part

@@ -16,19 +16,19 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
-from pipelines.io.arrays import FloatArray, GrayArray
-from pipelines.io.threads import in_chunks, in_order
-from pipelines.labs.features import motion_windows
-from pipelines.labs.features.flow_histograms import cell_motion
-from pipelines.labs.features.keypoint_features import keypoint_features
-from pipelines.labs.features.motion_grid import NUM_COLUMNS, NUM_DIRECTIONS, NUM_ROWS
-from pipelines.labs.features.motion_volume import frame_size, open_motion, usual_fps
-from pipelines.labs.features.motion_windows import (
+from pipelines.features import motion_windows
+from pipelines.features.flow_histograms import cell_motion
+from pipelines.features.motion_grid import NUM_COLUMNS, NUM_DIRECTIONS, NUM_ROWS
+from pipelines.features.motion_volume import frame_size, open_motion, usual_fps
+from pipelines.features.motion_windows import (
     BLOCK_STEPS,
     STEADY_STEPS,
     STEP_TOLERANCE,
     step_of,
 )
+from pipelines.io.arrays import FloatArray, GrayArray
+from pipelines.io.threads import in_chunks, in_order
+from pipelines.labs.features.keypoint_features import keypoint_features
 from pipelines.labs.features.step_settings import StepSettings
 from pipelines.labs.features.still_frames import Encoder, FrameReuse, LazyFeatures
 from pipelines.labs.tracks.crops import Box, TrackCrop

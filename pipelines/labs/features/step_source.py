@@ -133,7 +133,7 @@ class StepSource(msgspec.Struct, frozen=True):
         return max(0.0, end - start * self.steps.step_seconds)
 
     def settings_text(self) -> str:
-        """Return the folder's settings.json, in the format of `pipelines.plan.stage`."""
+        """Return the folder's settings.json, in the format of `pipelines.runner.plan.stage`."""
         settings = {"source": msgspec.to_builtins(self)}
         described = {"version": results_version(COMMAND), "made_from": {}, "settings": settings}
         return json.dumps(described, indent=1, sort_keys=True)

@@ -14,12 +14,12 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
+from pipelines.features.motion_volume import open_motion
+from pipelines.features.motion_windows import STEP_TOLERANCE, step_of
 from pipelines.io.arrays import FloatArray, GrayArray
 from pipelines.io.threads import in_chunks
 from pipelines.labs.features import frame_pairs
 from pipelines.labs.features.frame_pairs import GREY_SIZE, PAIR_SECONDS
-from pipelines.labs.features.motion_volume import open_motion
-from pipelines.labs.features.motion_windows import STEP_TOLERANCE, step_of
 from pipelines.labs.features.step_features import GRID, StepFeatures, frames_of_steps
 from pipelines.labs.features.step_settings import StepSettings
 from pipelines.labs.tracks.crops import Box, TrackCrop

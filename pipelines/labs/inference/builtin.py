@@ -11,6 +11,9 @@ import numpy as np
 import safetensors.numpy
 from numpy.typing import NDArray
 
+from pipelines.features.appearance import NUM_FRAMES
+from pipelines.features.fetch_encoder import download_weights, read_weights
+from pipelines.features.motion_grid import MOTION, NUM_DIRECTIONS, SHAPE
 from pipelines.io.arrays import Arrays, FloatArray
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError, PipelineError
@@ -18,9 +21,6 @@ from pipelines.io.file_identity import digest_of, sampled_digest
 from pipelines.io.user_cache import cache_folder
 from pipelines.labs.classifiers.feature_classifier import Score, unit
 from pipelines.labs.classifiers.motion_match import in_parts
-from pipelines.labs.features.appearance import NUM_FRAMES
-from pipelines.labs.features.fetch_encoder import download_weights, read_weights
-from pipelines.labs.features.motion_grid import MOTION, NUM_DIRECTIONS, SHAPE
 from pipelines.labs.inference.members import ENCODER, LooksConfig, LooksMember, Motion, MotionConfig
 from pipelines.models import dinov2_int8
 from pipelines.models.encoder_files import read_config

@@ -7,12 +7,12 @@ from typing import NamedTuple, NoReturn
 
 import numpy as np
 
+from pipelines.features.appearance import tap_frames
 from pipelines.io.arrays import FloatArray
 from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError
 from pipelines.io.file_identity import digest_of, file_digest
 from pipelines.labs.classifiers.feature_classifier import Score, unit
-from pipelines.labs.features.appearance import tap_frames
 from pipelines.labs.inference.members import EncoderConfig, Member, NetworkConfig, Window
 from pipelines.labs.inference.model import Model, ModelConfig, Prediction
 from pipelines.labs.inference.paths import is_builtin, is_published_encoder, network_without_test

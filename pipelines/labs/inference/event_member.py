@@ -8,12 +8,12 @@ import numpy as np
 from msgspec.structs import replace
 from numpy.typing import NDArray
 
+from pipelines.features.appearance import ImageEncoder
+from pipelines.features.motion_volume import frame_size, open_motion
 from pipelines.io.arrays import Arrays, below
 from pipelines.io.errors import ConfigError
 from pipelines.labs.classifiers.feature_classifier import Score, unit
 from pipelines.labs.events.detector import ENCODER, EventDetector
-from pipelines.labs.features.appearance import ImageEncoder
-from pipelines.labs.features.motion_volume import frame_size, open_motion
 from pipelines.labs.features.step_features import step_motion
 from pipelines.labs.features.step_settings import STEP_SECONDS
 from pipelines.labs.inference.members import Member, check_same

@@ -7,14 +7,14 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from pipelines.data.generate_demo import write_video
-from pipelines.evaluation.metrics import TestScore
+from pipelines.features.evaluation.metrics import TestScore
 from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.labs.inference.model import Model
 from pipelines.labs.inference.model_folder import joined, write_model
 from pipelines.labs.inference.trained_run import Speed, model_card, read_run
 from pipelines.labs.inference.training_clips import with_frame_digests
-from pipelines.tables.compare_methods import best_method, read_comparison
+from pipelines.papers.tables.compare_methods import best_method, read_comparison
+from pipelines.video.datasets.generate_demo import write_video
 
 
 class ExportModel(Arguments, kw_only=True):

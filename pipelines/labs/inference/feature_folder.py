@@ -14,6 +14,7 @@ from typing import Any
 
 import numpy as np
 
+from pipelines.features.video_versions import video_digest
 from pipelines.io.arrays import FloatArray
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import (
@@ -25,11 +26,10 @@ from pipelines.io.errors import (
 )
 from pipelines.io.progress import Progress
 from pipelines.io.system import absolute, relative
+from pipelines.io.upgrade.formats import MALFORMED, migrate_json
 from pipelines.io.user_cache import is_writable
 from pipelines.io.written_files import check_output, has_signature, origin_of, write_files
 from pipelines.labs.inference.model import Model, num_parts, usable
-from pipelines.labs.inference.video_versions import video_digest
-from pipelines.upgrade.formats import MALFORMED, migrate_json
 
 log = logging.getLogger(__name__)
 

@@ -24,15 +24,15 @@ from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.file_identity import digest_of, file_digest
 from pipelines.io.provenance import WRITTEN_BY, written_by
 from pipelines.io.system import command_line, slashed
+from pipelines.io.upgrade.faulty_models import find_fault
+from pipelines.io.upgrade.formats import check_format, migrate
+from pipelines.io.upgrade.models import FOLDER_MIGRATIONS
 from pipelines.io.written_files import check_output
 from pipelines.labs.inference.embedders import load_embedder
 from pipelines.labs.inference.members import NetworkConfig
 from pipelines.labs.inference.model import DIGEST_LENGTH, Model, ModelConfig
 from pipelines.labs.inference.paths import MODEL_CONFIG, check_model
 from pipelines.labs.inference.student_member import StudentMember
-from pipelines.upgrade.faulty_models import find_fault
-from pipelines.upgrade.formats import check_format, migrate
-from pipelines.upgrade.models import FOLDER_MIGRATIONS
 
 if TYPE_CHECKING:
     from pipelines.labs.inference.trained_run import TrainedRun

@@ -12,13 +12,13 @@ from msgspec.structs import replace
 from numpy.typing import NDArray
 from torch import Tensor
 
-from pipelines.clips.clip_dataset import ViewDataset, view_crops
-from pipelines.clips.transforms import Transform
+from pipelines.features.clips.clip_dataset import ViewDataset, view_crops
+from pipelines.features.clips.transforms import Transform
+from pipelines.features.frozen_encoder import FrozenEncoder
 from pipelines.io.arrays import Arrays
 from pipelines.io.errors import ConfigError
 from pipelines.labs.classifiers.encoder_probes import PROBES
 from pipelines.labs.classifiers.feature_classifier import Score
-from pipelines.labs.features.frozen_encoder import FrozenEncoder
 from pipelines.labs.inference.members import (
     EncoderConfig,
     FeatureMember,

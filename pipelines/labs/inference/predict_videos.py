@@ -12,6 +12,7 @@ import numpy as np
 import pandas as pd
 from pyarrow.parquet import read_metadata
 
+from pipelines.features.video_versions import is_replaced, version_of
 from pipelines.io import csv_rows
 from pipelines.io.atomic import atomic_path, rename, sibling
 from pipelines.io.command import Arguments, Files, Output, log, run
@@ -27,7 +28,6 @@ from pipelines.labs.annotations.annotation_table import NEEDED
 from pipelines.labs.annotations.columns import column_names
 from pipelines.labs.inference.model import Model, Prediction, Unusable
 from pipelines.labs.inference.model_folder import load_model
-from pipelines.labs.inference.video_versions import is_replaced, version_of
 from pipelines.video.probed_files import read_probed
 from pipelines.video.video_files import path_cell
 

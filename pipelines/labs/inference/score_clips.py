@@ -8,7 +8,7 @@ from statistics import fmean
 import pandas as pd
 from sklearn.metrics import precision_recall_fscore_support
 
-from pipelines.evaluation.metrics import score_tests
+from pipelines.features.evaluation.metrics import score_tests
 from pipelines.io.errors import DatasetError, MachineError, listed
 from pipelines.io.progress import Progress
 from pipelines.labs.annotations.annotation_table import class_key

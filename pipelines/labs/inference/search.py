@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 import numpy as np
 
+from pipelines.features.reports.clips import encoded, rendered
 from pipelines.io.system import absolute
 from pipelines.io.written_files import has_signature
 from pipelines.labs.inference.model import Prediction
-from pipelines.reports.clips import encoded, rendered
 from pipelines.video.film_strip import film_strip
 
 TITLE = "Similar videos"

@@ -21,22 +21,19 @@ import numpy as np
 import pandas as pd
 from msgspec.structs import replace
 
-from pipelines.data.labelled_videos import read_labelled_videos
-from pipelines.data.manifest import LABELLED_ROLES, WITHHELD, ProbedVideo, read_manifest
-from pipelines.data.splits import videos_in_role
-from pipelines.evaluation.metrics import TestScore, score_tests
-from pipelines.evaluation.prediction_store import read_class_names, read_predictions
+from pipelines.features.appearance import read_encoder
+from pipelines.features.evaluation.metrics import TestScore, score_tests
+from pipelines.features.motion_volume import frame_size
 from pipelines.io.arrays import Arrays, below
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.file_identity import file_digest
 from pipelines.io.parquet import read_stamp
 from pipelines.io.scores import score_text
+from pipelines.io.upgrade.models import frames_settings, tested_digest
 from pipelines.labs.annotations.timed_events import BACKGROUND
 from pipelines.labs.classifiers.familiarity import MAX_REJECTED
 from pipelines.labs.classifiers.fit_store import read_fit
 from pipelines.labs.datasets.scene_groups import is_divided, lack_groups
-from pipelines.labs.features.appearance import read_encoder
-from pipelines.labs.features.motion_volume import frame_size
 from pipelines.labs.inference.members import (
     ENCODER,
     EncoderConfig,
@@ -49,11 +46,14 @@ from pipelines.labs.inference.methods_paragraph import describe_classifier
 from pipelines.labs.inference.model import MemberConfig
 from pipelines.labs.inference.paths import predictions_of
 from pipelines.models.encoder_files import EncoderInput, architecture, licence, weights_digest
+from pipelines.papers.evaluation.prediction_store import read_class_names, read_predictions
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.evaluation import ViewsConfig
 from pipelines.settings.methods import as_built, method_name
 from pipelines.settings.training import LabelsConfig
-from pipelines.upgrade.models import frames_settings, tested_digest
+from pipelines.video.datasets.labelled_videos import read_labelled_videos
+from pipelines.video.datasets.manifest import LABELLED_ROLES, WITHHELD, ProbedVideo, read_manifest
+from pipelines.video.datasets.splits import videos_in_role
 
 # PyTorch takes seconds to import, and default models don't need it.
 if TYPE_CHECKING:

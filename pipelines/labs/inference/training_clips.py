@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from pipelines.data.listing import nameable_files
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.threads import in_order, num_processors
 from pipelines.labs.datasets.withheld_clips import find_copies, read_states
 from pipelines.labs.inference.model import DIGEST_LENGTH, Model, ModelConfig
 from pipelines.labs.inference.model_folder import find_training_dataset
 from pipelines.video.container import VideoContainer
+from pipelines.video.datasets.listing import nameable_files
 from pipelines.video.identical_clips import frames_digest
 from pipelines.video.video_files import path_from
 

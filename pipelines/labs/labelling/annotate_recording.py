@@ -9,6 +9,7 @@ import msgspec
 from werkzeug.exceptions import BadRequest, NotFound
 from werkzeug.wrappers import Response
 
+from pipelines.features.reports.clips import rendered
 from pipelines.io.colours import assign_colours
 from pipelines.io.csv_rows import clean_cell
 from pipelines.io.errors import DatasetError, OutdatedEditError
@@ -23,7 +24,6 @@ from pipelines.labs.labelling.playlist import Playlist, PlaylistItem
 from pipelines.labs.labelling.saved_progress import RecordingProgress, load_progress, save_progress
 from pipelines.labs.labelling.sprite_sheets import LAYOUTS
 from pipelines.labs.studies.event_labels import Entry, EventTable, MarkClasses
-from pipelines.reports.clips import rendered
 
 MAX_DOUBLINGS = 6
 MARK_TITLE = "marked time"

@@ -16,6 +16,7 @@ import numpy as np
 from werkzeug.exceptions import NotFound
 from werkzeug.wrappers import Response
 
+from pipelines.features.reports.clips import rendered
 from pipelines.io.atomic import explained_full_disk
 from pipelines.io.command import log
 from pipelines.io.errors import (
@@ -50,7 +51,6 @@ from pipelines.labs.studies.study_time import review_times
 from pipelines.labs.tracks.crops import by_subject, required_tracks
 from pipelines.labs.tracks.recording_times import read_timeline
 from pipelines.labs.web_pages.recording_timelines import MIN_PREVIEW_SECONDS, when
-from pipelines.reports.clips import rendered
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.container import video_seconds
 from pipelines.video.decoding import VideoReader

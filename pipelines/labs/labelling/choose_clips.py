@@ -9,14 +9,14 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from pipelines.data.manifest import LABELLED_ROLES, ProbedVideo
+from pipelines.features.reports.clips import Clips, DatasetConfig, rendered, run_again
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import command_line, relative
 from pipelines.labs.datasets.manual_labels import typed_labels, write_label_table
 from pipelines.labs.labelling.active_learning import most_useful
-from pipelines.reports.clips import Clips, DatasetConfig, rendered, run_again
+from pipelines.video.datasets.manifest import LABELLED_ROLES, ProbedVideo
 
 NUM_CLIPS = 20
 # Maximum number of clips in the pairwise similarity matrix; larger datasets are subsampled.

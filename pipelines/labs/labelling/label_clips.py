@@ -14,6 +14,7 @@ import numpy as np
 from werkzeug.exceptions import BadRequest, NotFound
 from werkzeug.wrappers import Response
 
+from pipelines.features.reports.clips import rendered
 from pipelines.io.csv_rows import clean_cell
 from pipelines.io.errors import OutdatedEditError, UnreadableVideoError, likely_typo
 from pipelines.io.file_identity import digest_if_present
@@ -26,7 +27,6 @@ from pipelines.labs.labelling.local_server import OPENING, Handler, as_json, dec
 from pipelines.labs.labelling.sprite_sheets import LAYOUTS, MAX_FPS, SpriteSheets
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.tracks.recording_times import recording_length
-from pipelines.reports.clips import rendered
 from pipelines.video.container import read_index
 from pipelines.video.film_strip import film_strip
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.data.listing import nameable_files
+from pipelines.features.motion_volume import read_motion
 from pipelines.io.atomic import update_file
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError, listed
 from pipelines.labs.annotations.annotation_table import (
@@ -25,11 +25,11 @@ from pipelines.labs.datasets.csv_adapter import annotated_recordings, table_path
 from pipelines.labs.datasets.follow_clips import FollowedTable
 from pipelines.labs.datasets.manual_labels import prepare_table, set_labels
 from pipelines.labs.datasets.random_splits import update_annotations
-from pipelines.labs.features.motion_volume import read_motion
 from pipelines.labs.labelling.active_learning import Described
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.settings.datasets import CsvOptions
 from pipelines.settings.values import MOTION_HEIGHT
+from pipelines.video.datasets.listing import nameable_files
 from pipelines.video.video_files import path_from
 
 log = logging.getLogger(__name__)

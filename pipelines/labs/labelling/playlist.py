@@ -7,6 +7,7 @@ from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
+from pipelines.features.motion_volume import are_few_frames
 from pipelines.io.csv_rows import TABLE_ENDINGS, beginning_of, has_columns
 from pipelines.io.errors import RECORDING_ERRORS, ConfigError
 from pipelines.labs.annotations.assumptions import warn_of_assumptions
@@ -14,7 +15,6 @@ from pipelines.labs.annotations.columns import EVENT_COLUMNS, event_columns
 from pipelines.labs.annotations.observation import StudyRecording
 from pipelines.labs.annotations.observed_file import Miss
 from pipelines.labs.datasets.csv_adapter import annotated, table_path
-from pipelines.labs.features.motion_volume import are_few_frames
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.studies.event_labels import EventTable, is_blank_clip_table
 from pipelines.labs.studies.study_time import review_times

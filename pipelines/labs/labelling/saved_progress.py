@@ -12,12 +12,12 @@ from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import MachineError
 from pipelines.io.file_identity import digest_of
 from pipelines.io.system import relative
+from pipelines.io.upgrade.formats import MALFORMED, migrate_json
+from pipelines.io.upgrade.reviews import PROGRESS_MIGRATIONS
 from pipelines.labs.annotations.observed_file import digest_recording
 from pipelines.labs.annotations.search_record import digest_events
 from pipelines.labs.annotations.timed_events import NOTHING
 from pipelines.labs.labelling.playlist import PlaylistItem
-from pipelines.upgrade.formats import MALFORMED, migrate_json
-from pipelines.upgrade.reviews import PROGRESS_MIGRATIONS
 
 
 class Interval(msgspec.Struct):

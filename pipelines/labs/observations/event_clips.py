@@ -10,9 +10,6 @@ from dataclasses import replace
 from functools import lru_cache
 from pathlib import Path
 
-from pipelines.data.listing import STAGE, Listing
-from pipelines.data.manifest import EXCLUDED, Video, video_id_of
-from pipelines.data.splits import split_names_of
 from pipelines.io.errors import DatasetError, UnreadableVideoError, listed
 from pipelines.io.file_identity import file_key
 from pipelines.labs.annotations.timed_events import NOTHING, with_length
@@ -22,6 +19,9 @@ from pipelines.labs.datasets.recordings import AnnotatedDataset, Recording, in_s
 from pipelines.labs.observations.dataset_columns import group_by_units
 from pipelines.labs.observations.independence import GROUP, find_units
 from pipelines.settings.datasets import CsvOptions
+from pipelines.video.datasets.listing import STAGE, Listing
+from pipelines.video.datasets.manifest import EXCLUDED, Video, video_id_of
+from pipelines.video.datasets.splits import split_names_of
 from pipelines.video.identical_clips import identical_clips
 from pipelines.video.probed_files import Problem
 from pipelines.video.segments import segment_id

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from pipelines.evaluation.intervals import estimate_gain, estimate_share
+from pipelines.features.evaluation.intervals import estimate_gain, estimate_share
 from pipelines.io.arrays import DoubleArray
 from pipelines.labs.annotations.intervals import Span, merged, seconds, shared, within
 from pipelines.labs.annotations.timed_events import POINT_SECONDS, Event, with_length

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from pipelines.evaluation.intervals import NORMAL_QUANTILE, estimate_icc, estimate_mean
+from pipelines.features.evaluation.intervals import NORMAL_QUANTILE, estimate_icc, estimate_mean
 from pipelines.labs.annotations.intervals import merged, seconds
 from pipelines.labs.annotations.search_record import Verdict
 from pipelines.labs.annotations.timed_events import Event

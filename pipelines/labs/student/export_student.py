@@ -11,16 +11,14 @@ import numpy as np
 import pandas as pd
 import safetensors.torch
 
-from pipelines.data.manifest import read_manifest
-from pipelines.evaluation.metrics import paired_difference, score_tests
-from pipelines.evaluation.prediction_store import read_class_names, read_predictions
+from pipelines.features.appearance import spread
+from pipelines.features.evaluation.metrics import paired_difference, score_tests
 from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.io.parquet import read_stamp
 from pipelines.labs.classifiers.calibration import best_factor
 from pipelines.labs.classifiers.unlabelled_clips import UnlabelledUse
-from pipelines.labs.features.appearance import spread
 from pipelines.labs.features.frame_pairs import PAIR_RATE
 from pipelines.labs.inference import student_member, trained_run
 from pipelines.labs.inference.export_onnx import clip_signature
@@ -32,8 +30,10 @@ from pipelines.labs.student.network import Branches, Student
 from pipelines.models.image_network import ImageNetwork
 from pipelines.models.onnx_export import onnx_bytes
 from pipelines.models.onnx_runtime import REQUIREMENT
+from pipelines.papers.evaluation.prediction_store import read_class_names, read_predictions
+from pipelines.papers.tables.compare_methods import clip_scores, read_comparison
 from pipelines.settings.methods import STUDENT
-from pipelines.tables.compare_methods import clip_scores, read_comparison
+from pipelines.video.datasets.manifest import read_manifest
 
 # Centre of the calibration's prior. Label smoothing makes the motion branch underconfident.
 DEFAULT_INVERSE_TEMPERATURE = 1.3

@@ -8,7 +8,6 @@ from typing import NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
-from pipelines.data.splits import percent_of
 from pipelines.io.command import Files, Output, log, run
 from pipelines.io.features_store import FeatureStore, read_features
 from pipelines.io.parquet import write_rows
@@ -16,8 +15,9 @@ from pipelines.io.progress import counted
 from pipelines.labs.classifiers.classify_videos import ClassifyVideos, classify
 from pipelines.labs.classifiers.feature_classifier import FeaturePair, raised
 from pipelines.labs.classifiers.methods import MOTION_CLASSIFIERS
+from pipelines.papers.tables.compare_methods import read_comparison
 from pipelines.settings.methods import MAX_STUDENT_CLIPS
-from pipelines.tables.compare_methods import read_comparison
+from pipelines.video.datasets.splits import percent_of
 
 INVERSE_TEMPERATURE = 2.0  # Sharpens the teacher's probabilities.
 RESULTS_VERSION = 2

@@ -16,8 +16,6 @@ from sklearn.metrics import cohen_kappa_score
 from torch import Tensor
 from torch.nn.functional import cross_entropy
 
-from pipelines.data.manifest import read_manifest
-from pipelines.evaluation import prediction_store
 from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray
 from pipelines.io.atomic import write_bytes
 from pipelines.io.command import Arguments, Files, Output, run
@@ -34,12 +32,14 @@ from pipelines.labs.student.label_with_teacher import StudentTarget
 from pipelines.labs.student.network import Branches
 from pipelines.models.device import check_precision
 from pipelines.models.heads import Classifier
+from pipelines.papers.evaluation import prediction_store
+from pipelines.papers.training import engine
+from pipelines.papers.training.clip_sources import videos_with
+from pipelines.papers.training.optimizer import build_optimizer, in_steps
+from pipelines.papers.training.tasks import Batch, Task
+from pipelines.papers.training.trainer import checkpoint_seconds, prepare
 from pipelines.settings.training import RgbStudentRecipe
-from pipelines.training import engine
-from pipelines.training.clip_sources import videos_with
-from pipelines.training.optimizer import build_optimizer, in_steps
-from pipelines.training.tasks import Batch, Task
-from pipelines.training.trainer import checkpoint_seconds, prepare
+from pipelines.video.datasets.manifest import read_manifest
 from pipelines.video.shards import Features
 
 CPU = torch.device("cpu")

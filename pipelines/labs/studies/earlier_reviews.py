@@ -6,13 +6,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.errors import DatasetError, PipelineError, listed
+from pipelines.io.upgrade.formats import NewerFormatError
 from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.annotations.observed_file import digest_recording, observed_path
 from pipelines.labs.annotations.review_table import list_named_classes, review_path
 from pipelines.labs.studies.event_labels import EventTable
 from pipelines.labs.studies.search_tables import SearchTable
 from pipelines.labs.studies.study_videos import locate
-from pipelines.upgrade.formats import NewerFormatError
 
 
 class ReviewedRecording(NamedTuple):

@@ -12,6 +12,8 @@ import msgspec
 from pipelines.io.errors import ConfigError, PipelineError, listed
 from pipelines.io.file_identity import digest_of, file_digest
 from pipelines.io.system import command_line
+from pipelines.io.upgrade.formats import Json, NewerFormatError
+from pipelines.io.upgrade.reviews import Tables
 from pipelines.labs.annotations.assumptions import Assumption
 from pipelines.labs.annotations.edited_names import (
     Names,
@@ -40,8 +42,6 @@ from pipelines.labs.annotations.review_table import (
 from pipelines.labs.annotations.timed_events import NOTHING, Event
 from pipelines.labs.studies.corrections import Corrections
 from pipelines.labs.studies.event_labels import read_editable, read_rows
-from pipelines.upgrade.formats import Json, NewerFormatError
-from pipelines.upgrade.reviews import Tables
 from pipelines.video.video_names import matching_names
 
 

@@ -6,6 +6,7 @@ from functools import partial
 from itertools import product
 from pathlib import Path
 
+from pipelines.features.reports.clips import rendered
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Output, run
 from pipelines.io.system import command_line
@@ -28,7 +29,6 @@ from pipelines.labs.web_pages.ethogram import Lane, Timeline, clock
 from pipelines.labs.web_pages.recording_names import SharedPaths
 from pipelines.labs.web_pages.recording_timelines import film, shared_parts
 from pipelines.labs.web_pages.variable_plots import MAX_LEVELS, plot_each_behaviour
-from pipelines.reports.clips import rendered
 
 # Maximum number of recordings with an ethogram in the report. Every recording gets a time budget.
 MAX_RECORDINGS = 40

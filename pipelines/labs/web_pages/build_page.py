@@ -10,9 +10,7 @@ import msgspec
 import numpy as np
 import pandas as pd
 
-from pipelines.data.build_manifest import warning_lines
-from pipelines.data.manifest import WITHHELD, ProbedVideo, with_real_paths
-from pipelines.evaluation.prediction_store import read_class_names, read_predictions
+from pipelines.features.reports.clips import Clips, DatasetConfig, make_again, rendered, run_again
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.csv_rows import csv_bytes
@@ -24,10 +22,12 @@ from pipelines.labs.classifiers.unlabelled_clips import UnlabelledUse, protocol_
 from pipelines.labs.student.comparison import StudentComparison
 from pipelines.labs.web_pages import TEMPLATES, findings
 from pipelines.labs.web_pages.previous_score import Score, since_last_time
-from pipelines.reports.clips import Clips, DatasetConfig, make_again, rendered, run_again
+from pipelines.papers.evaluation.prediction_store import read_class_names, read_predictions
+from pipelines.papers.tables.compare_methods import Compared, MethodConfig, read_comparison
+from pipelines.papers.tables.publication import leak_notes
 from pipelines.settings.methods import FEATURE_ROWS, LEARN_UNLABELLED, method_name
-from pipelines.tables.compare_methods import Compared, MethodConfig, read_comparison
-from pipelines.tables.publication import leak_notes
+from pipelines.video.datasets.manifest import WITHHELD, ProbedVideo, with_real_paths
+from pipelines.video.datasets.splits import describe_untrained_classes
 from pipelines.video.probed_files import Problem, read_problems
 
 NUM_EXAMPLES = 5
@@ -251,7 +251,7 @@ def data(args: BuildPage, clips: Clips, leaks: Sequence[str]) -> dict[str, objec
     roles = [Counter(video.roles.get(split) for video in labelled) for split in args.splits]
     lines = [
         *leaks,
-        *warning_lines(labelled),
+        *describe_untrained_classes(labelled),
         *withheld_clips(labelled, args.splits),
         *few_clips(labelled, args.splits),
         *motionless(problems),

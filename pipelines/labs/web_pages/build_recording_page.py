@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from pipelines.features.reports.clips import rendered
 from pipelines.io.atomic import write_text
 from pipelines.io.colours import assign_colours
 from pipelines.io.command import Arguments, Output, log, run
@@ -44,7 +45,6 @@ from pipelines.labs.web_pages.previous_detector import compare_with_previous
 from pipelines.labs.web_pages.recording_timelines import film, shared_parts, when
 from pipelines.labs.web_pages.totals_section import render_totals
 from pipelines.labs.web_pages.track_stills import track_stills
-from pipelines.reports.clips import rendered
 
 # Maximum number of ethograms in the report; more recordings are subsampled evenly.
 MAX_RECORDINGS = 12

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import msgspec
 
+from pipelines.features.reports.clips import percent
 from pipelines.io.atomic import write_bytes
-from pipelines.reports.clips import percent
 
 
 class Score(msgspec.Struct, frozen=True):

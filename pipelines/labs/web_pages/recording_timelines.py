@@ -8,6 +8,7 @@ from pathlib import Path
 import numpy as np
 from markupsafe import Markup
 
+from pipelines.features.reports.clips import encoded, rendered
 from pipelines.io.threads import in_order, num_processors
 from pipelines.labs.annotations.intervals import Span, without
 from pipelines.labs.annotations.timed_events import Event, PlacedVideo
@@ -22,7 +23,6 @@ from pipelines.labs.web_pages.ethogram import (
     longest_first,
     time_ticks,
 )
-from pipelines.reports.clips import encoded, rendered
 from pipelines.video.decoding import TimedFrame
 from pipelines.video.film_strip import NUM_FRAMES, encode_strip, film_strip, still_within
 from pipelines.video.tracker_names import is_track_file

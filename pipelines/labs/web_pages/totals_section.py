@@ -7,11 +7,11 @@ from collections.abc import Sequence
 
 from markupsafe import Markup
 
+from pipelines.features.reports.clips import rendered
 from pipelines.labs.observations import totals
 from pipelines.labs.observations.independence import Units
 from pipelines.labs.web_pages import TEMPLATES
 from pipelines.labs.web_pages.total_plots import plot_agreement
-from pipelines.reports.clips import rendered
 
 
 def render_totals(paired: Sequence[totals.PairedTotal], units: Units, difference: str) -> Markup:

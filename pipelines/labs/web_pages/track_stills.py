@@ -5,11 +5,11 @@ from pathlib import Path
 
 import numpy as np
 
+from pipelines.features.reports.clips import encoded
 from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.labs.tracks.aligned_tracks import AlignedTracks, read_aligned_tracks
 from pipelines.labs.tracks.track_files import find_track_files
 from pipelines.labs.web_pages.ethogram import clock
-from pipelines.reports.clips import encoded
 from pipelines.video.film_strip import encode_strip, still
 from pipelines.video.tracker_names import is_track_file
 

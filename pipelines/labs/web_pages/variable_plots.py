@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from pipelines.evaluation.intervals import estimate_mean
+from pipelines.features.evaluation.intervals import estimate_mean
 from pipelines.labs.annotations.skipped import name_animal
 from pipelines.labs.observations.budget_table import StudyBudget
 from pipelines.labs.observations.time_budget import Budget, time_budget

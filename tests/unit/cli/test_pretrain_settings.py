@@ -15,17 +15,17 @@ from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.pretrain_inputs import find_inputs
 from pipelines.cli.pretrain_schedules import MIN_EPOCHS, trainings_of
 from pipelines.cli.pretrain_settings import FLIP, SettingsFile, fitted, for_few_videos, read_file
-from pipelines.data.catalog import remark_on_other_files
 from pipelines.io.errors import ConfigError
-from pipelines.plan.exports import export_network
-from pipelines.plan.ignored_edits import describe_ignored_edits
-from pipelines.plan.kept_checkpoints import stage_of
-from pipelines.plan.plan import Plan
+from pipelines.runner.datasets.catalog import remark_on_other_files
+from pipelines.runner.plan.exports import export_network
+from pipelines.runner.plan.ignored_edits import describe_ignored_edits
+from pipelines.runner.plan.kept_checkpoints import stage_of
+from pipelines.runner.plan.plan import Plan
 from pipelines.settings.methods import PAPER_METHODS
 from pipelines.settings.sections import at_path, leaves, nested
 from pipelines.video.probed_files import Problem, write_problems
 from tests.papers import ROOT
-from tests.unit.plan.test_edits import other_value
+from tests.unit.runner.plan.test_edits import other_value
 
 NAME, VIDEOS = "videos_pretrain", Videos(Path("videos"), {})
 

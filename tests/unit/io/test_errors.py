@@ -12,6 +12,7 @@ import pyarrow as pa
 import pytest
 import torch
 
+from pipelines.features.trajectories.boxes_store import read_external_boxes
 from pipelines.io.errors import (
     MachineError,
     MissingGpuError,
@@ -21,8 +22,7 @@ from pipelines.io.errors import (
 from pipelines.io.hdf5 import create, open_checked
 from pipelines.io.parquet import read_table, write_table
 from pipelines.models.weights import ModelMeta, load_stored_model, save_model
-from pipelines.pretraining.import_weights import read_checkpoint
-from pipelines.trajectories.boxes_store import read_external_boxes
+from pipelines.papers.pretraining.import_weights import read_checkpoint
 
 SCHEMA = pa.schema([("video_id", pa.string())])
 

@@ -17,8 +17,8 @@ from snakemake.benchmark import BenchmarkRecord
 from snakemake.exceptions import RuleException
 
 from pipelines.io.shared_imports import SOCKET, WANTED, serving
-from pipelines.plan.stage import Stage
 from pipelines.runner.jobs import run_job
+from pipelines.runner.plan.stage import Stage
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other systems have no server")
 
@@ -221,5 +221,5 @@ os._exit(os.waitstatus_to_exitcode(os.wait()[1]))
 """
     environment = os.environ | {"OMP_NUM_THREADS": "2", "MKL_NUM_THREADS": "2", "PYTHONPATH": ""}
 
-    assert "pipelines.training.finetune" in modules
+    assert "pipelines.papers.training.finetune" in modules
     subprocess.run([sys.executable, "-c", program], cwd=ROOT, env=environment, check=True)

@@ -13,7 +13,7 @@ from pipelines.models.device import (
 )
 from pipelines.models.heads import build_classifier
 from pipelines.models.stages import Backbone
-from pipelines.training.tasks import Classification
+from pipelines.papers.training.tasks import Classification
 
 CPU = torch.device("cpu")
 

@@ -5,7 +5,6 @@ import torch
 from torch import nn
 from torch.nn import functional
 
-from pipelines.action_boxes.finetune_detector import box_logits, widen_last_stage
 from pipelines.io.errors import ConfigError
 from pipelines.models.backbones import Backbone, build_backbone
 from pipelines.models.heads import (
@@ -16,7 +15,8 @@ from pipelines.models.heads import (
     merged,
     trainable_stages,
 )
-from pipelines.training.tasks import multi_clip_loss
+from pipelines.papers.action_boxes.finetune_detector import box_logits, widen_last_stage
+from pipelines.papers.training.tasks import multi_clip_loss
 from tests.encoders import write_encoder
 
 

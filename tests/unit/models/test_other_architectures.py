@@ -4,13 +4,13 @@ import numpy as np
 import pytest
 import torch
 
-from pipelines.evaluation import retrieve
-from pipelines.evaluation.prediction_store import read_retrieved
 from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError
 from pipelines.models.heads import build_classifier
 from pipelines.models.weights import ModelMeta, load_stored_model, save_model
-from pipelines.training import finetune
+from pipelines.papers.evaluation import retrieve
+from pipelines.papers.evaluation.prediction_store import read_retrieved
+from pipelines.papers.training import finetune
 from tests.commands import run_command
 from tests.own_code import folder, write  # noqa: F401 - a fixture
 from tests.tiny_dataset import CLIPS, SPLIT

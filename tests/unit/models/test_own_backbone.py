@@ -9,7 +9,7 @@ from pipelines.io.errors import ConfigError
 from pipelines.models.export_backbone import export_backbone
 from pipelines.models.heads import build_classifier, trainable_stages
 from pipelines.models.weights import ModelMeta, load_classifier, save_model
-from pipelines.pretraining.import_weights import load_weights
+from pipelines.papers.pretraining.import_weights import load_weights
 from tests.own_code import NET, folder, write  # noqa: F401 - a fixture
 
 NAME = "net.py:build"

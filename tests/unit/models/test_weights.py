@@ -11,7 +11,7 @@ from pipelines.models.device import device
 from pipelines.models.heads import build_classifier
 from pipelines.models.resnet3d import slow_r18
 from pipelines.models.weights import ModelMeta, load_classifier, load_stored_model, save_model
-from pipelines.pretraining.import_weights import (
+from pipelines.papers.pretraining.import_weights import (
     KEY_MAPS,
     KeyMap,
     load_file,
@@ -20,7 +20,7 @@ from pipelines.pretraining.import_weights import (
 )
 
 META = ModelMeta("r2plus1d-tiny", "flow", 3, 0.5, ("run", "walk", "wave"), {"step": "40"})
-STAMP = {"module": "pipelines.training.train_teacher", "seed": "7"}
+STAMP = {"module": "pipelines.papers.training.train_teacher", "seed": "7"}
 RULE = "train_teacher"
 
 
@@ -404,7 +404,7 @@ def own_map(monkeypatch):
     """A layout of our own names, on the smallest network."""
     names = ("stem", "layer1", "layer2", "layer3", "layer4")
     maps = {"motion-r50": {"own": KeyMap({name: name for name in names})}}
-    monkeypatch.setattr("pipelines.pretraining.import_weights.KEY_MAPS", maps)
+    monkeypatch.setattr("pipelines.papers.pretraining.import_weights.KEY_MAPS", maps)
 
 
 def load_tiny(state):

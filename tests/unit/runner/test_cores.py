@@ -3,8 +3,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from pipelines.costs.schedule import Demand, Resources
 from pipelines.runner.cores import JOB_CORES, Cores
+from pipelines.runner.costs.schedule import Demand, Resources
 
 COMPUTE = {"device": "auto", "num_threads": 1, "num_workers": None, "jobs_per_gpu": 1}
 

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import pytest
 from rich.console import Console
 
-from pipelines.plan.stage import Stage
 from pipelines.runner.explanations import explain, show_results
+from pipelines.runner.plan.stage import Stage
 from pipelines.runner.repeated_work import describe_repeated_work
 
 TABLE = """\

@@ -7,7 +7,7 @@ from pipelines.runner.installation import check_commands
 
 DEFAULT_MODEL = (
     *(
-        "labs.features.describe_looks",
+        "features.describe_looks",
         "labs.classifiers.classify_videos",
         "labs.inference.export_model",
     ),
@@ -25,4 +25,6 @@ def test_only_commands_with_networks_are_refused_without_torch(monkeypatch):
 
     check_commands(f"pipelines.{name}" for name in DEFAULT_MODEL)
     with pytest.raises(ConfigError, match="needs torch"):
-        check_commands(["pipelines.labs.web_pages.build_page", "pipelines.figures.draw_clusters"])
+        check_commands(
+            ["pipelines.labs.web_pages.build_page", "pipelines.papers.figures.draw_clusters"]
+        )

@@ -5,8 +5,8 @@ from unittest.mock import Mock
 import pytest
 from rich.console import Console
 
-from pipelines.costs.durations import HEAVY_START_SECONDS, START_SECONDS
 from pipelines.runner import terminal as module
+from pipelines.runner.costs.durations import HEAVY_START_SECONDS, START_SECONDS
 from pipelines.runner.terminal import (
     Terminal,
     seconds_left,

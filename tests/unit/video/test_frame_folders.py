@@ -5,11 +5,11 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipelines.data import catalog
-from pipelines.data.manifest import Video
-from pipelines.data.select_split import shard_files
 from pipelines.io.errors import DatasetError, UnreadableVideoError
+from pipelines.runner.datasets import catalog
+from pipelines.runner.datasets.select_split import shard_files
 from pipelines.video.container import VideoContainer
+from pipelines.video.datasets.manifest import Video
 from pipelines.video.decoding import VideoReader
 from pipelines.video.frame_folders import frame_names
 from pipelines.video.probe_videos import probe_file

@@ -1,6 +1,6 @@
 import pytest
 
-from pipelines.data.select_split import encode_list
+from pipelines.runner.datasets.select_split import encode_list
 from pipelines.video import probe_videos
 from pipelines.video.probed_files import ListedFile, read_probed, read_problems
 from tests.commands import run_command

@@ -6,10 +6,10 @@ import cv2
 import numpy as np
 import pytest
 
-from pipelines.data.catalog import list_videos
-from pipelines.data.manifest import shard_of
-from pipelines.data.select_split import encode_list, shard_files
+from pipelines.runner.datasets.catalog import list_videos
+from pipelines.runner.datasets.select_split import encode_list, shard_files
 from pipelines.video import probe_videos, segment_reader
+from pipelines.video.datasets.manifest import shard_of
 from pipelines.video.decoding import VideoReader
 from pipelines.video.probed_files import read_probed, read_problems
 from pipelines.video.segment_reader import open_probed

@@ -9,19 +9,19 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipelines.data.catalog import list_videos
-from pipelines.data.manifest import Video
-from pipelines.data.outdated_probes import is_probe_outdated
-from pipelines.data.select_split import shard_files
 from pipelines.io.errors import DatasetError, UnreadableVideoError, reading_planned
 from pipelines.io.file_identity import file_digest, sampled_digest
+from pipelines.io.upgrade.wrong_results import FinishedJob, explain_wrong_result
 from pipelines.labs.features.step_settings import StepSettings
 from pipelines.labs.features.step_source import StepSource
 from pipelines.labs.tracks.recording_times import read_frame_clock, read_timeline
-from pipelines.plan.datasets import choose_shard_count
-from pipelines.upgrade.wrong_results import FinishedJob, explain_wrong_result
+from pipelines.runner.datasets.catalog import list_videos
+from pipelines.runner.datasets.select_split import shard_files
+from pipelines.runner.plan.datasets import choose_shard_count
 from pipelines.video import index_cache, picture
 from pipelines.video.container import read_index
+from pipelines.video.datasets.manifest import Video
+from pipelines.video.datasets.outdated_probes import is_probe_outdated
 from pipelines.video.decoding import VideoReader
 from pipelines.video.demuxing import Demuxer
 from pipelines.video.probe_videos import probe_file

@@ -4,9 +4,9 @@ import pytest
 import torch
 
 from pipelines.models.weights import load_stored_model
-from pipelines.pretraining import import_weights
-from pipelines.training import finetune, self_train
-from pipelines.training.history_store import read_history
+from pipelines.papers.pretraining import import_weights
+from pipelines.papers.training import finetune, self_train
+from pipelines.papers.training.history_store import read_history
 from tests.commands import run_command
 from tests.encoders import write_encoder
 from tests.tiny_dataset import SPLIT

@@ -3,6 +3,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
+from pipelines.features.motion_grid import MOTION, SHAPE, mirrored
 from pipelines.labs.classifiers import motion_match, motion_similarity
 from pipelines.labs.classifiers.feature_classifier import TrainingVideos
 from pipelines.labs.classifiers.motion_match import (
@@ -21,7 +22,6 @@ from pipelines.labs.classifiers.motion_similarity import (
     best_choice,
     hold_out,
 )
-from pipelines.labs.features.motion_grid import MOTION, SHAPE, mirrored
 
 RIGHT, DOWN, LEFT, UP_LEFT, UP = 0, 2, 4, 5, 6
 

@@ -3,11 +3,11 @@ import shutil
 
 import pytest
 
-from pipelines.data.catalog import list_videos
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.labs.datasets.manual_labels import set_labels
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.labelling.labelled_clips import ClipFolder
+from pipelines.runner.datasets.catalog import list_videos
 from tests.unit.labs.annotations.test_annotation_table import add
 from tests.unit.labs.datasets.test_random_splits import rows
 

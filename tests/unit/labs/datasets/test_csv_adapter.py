@@ -3,10 +3,10 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.data.manifest import Video
 from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets.csv_adapter import list_videos, split_names
 from pipelines.settings.datasets import CsvOptions
+from pipelines.video.datasets.manifest import Video
 
 OPTIONS = CsvOptions(root=".", num_shards=1, splits=["split1", "few1"])
 HEADER = "video,label,group,split1,few1\n"

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.data.catalog import list_videos
 from pipelines.io.csv_rows import write_csv_rows
 from pipelines.io.errors import DatasetError
 from pipelines.io.file_identity import sampled_digest
@@ -18,6 +17,7 @@ from pipelines.labs.datasets.manual_labels import set_labels
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.labelling.labelled_clips import ClipFolder
 from pipelines.labs.web_pages.findings import scope
+from pipelines.runner.datasets.catalog import list_videos
 from tests.unit.labs.datasets.test_random_splits import (
     SPLITS,
     add,

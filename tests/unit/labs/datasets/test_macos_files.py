@@ -7,11 +7,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from pipelines.data.catalog import list_videos, listing_digest
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.models import encoder_files
-from tests.unit.data.test_layouts import HAIR, hmdb51, listed, write
+from pipelines.runner.datasets.catalog import list_videos, listing_digest
 from tests.unit.labs.datasets.test_random_splits import add, rows, stanza
+from tests.unit.runner.datasets.test_layouts import HAIR, hmdb51, listed, write
 
 pytestmark = pytest.mark.portable
 

@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.data.catalog import list_videos
 from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets import manual_labels
 from pipelines.labs.datasets.manual_labels import add_labels, write_label_table
 from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.runner.datasets.catalog import list_videos
 from tests.unit.labs.annotations.test_annotation_table import add
 from tests.unit.labs.datasets.test_random_splits import rows
 

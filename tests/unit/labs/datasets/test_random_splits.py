@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.data.catalog import list_videos, split_names
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.labs.annotations.annotation_table import record_path
 from pipelines.labs.datasets import folds
 from pipelines.labs.datasets.manual_labels import add_labels
 from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.runner.datasets.catalog import list_videos, split_names
 
 SPLITS = [f"split{number}" for number in range(1, 6)]
 

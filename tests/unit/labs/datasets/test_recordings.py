@@ -4,7 +4,6 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.data.catalog import remark_on_other_files
 from pipelines.io.csv_rows import read_table
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.labs.annotations.timed_events import Event
@@ -16,6 +15,7 @@ from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.detections import Detections, Searched
 from pipelines.labs.events.event_exports import write_events
 from pipelines.labs.studies.event_labels import EventTable
+from pipelines.runner.datasets.catalog import remark_on_other_files
 from pipelines.settings.datasets import CsvOptions
 from tests.films import greys, write_film
 

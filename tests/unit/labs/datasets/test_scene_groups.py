@@ -9,11 +9,11 @@ import cv2
 import numpy as np
 import pytest
 
-from pipelines.data.catalog import list_videos
 from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.datasets.scene_groups import scene_of
 from pipelines.labs.web_pages.findings import scope
+from pipelines.runner.datasets.catalog import list_videos
 from pipelines.video.scenes import describe_scene, find_scenes
 from tests.films import write_film
 

@@ -7,17 +7,17 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from pipelines.data.catalog import list_videos
-from pipelines.data.manifest import EXCLUDED, WITHHELD
 from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets import converted_clips, withheld_clips
 from pipelines.labs.datasets.class_folders import INDEPENDENT
 from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.runner.datasets.catalog import list_videos
+from pipelines.video.datasets.manifest import EXCLUDED, WITHHELD
 from pipelines.video.decoding import VideoReader
 from tests.films import copy_packets, write_film
 from tests.unit.labs.datasets.test_scene_groups import STANZA, TABLE, film, recordings
 from tests.unit.labs.datasets.test_scene_groups import in_project as in_project
-from tests.unit.plan.conftest import make_plan as make_plan
+from tests.unit.runner.plan.conftest import make_plan as make_plan
 
 
 def write_table(header, *lines):

@@ -5,6 +5,7 @@ import numpy as np
 import pytest
 import safetensors.numpy
 
+from pipelines.features.motion_windows import summaries
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.events.calibration import fit_calibration
 from pipelines.labs.events.decoding import DetectedEvent
@@ -14,7 +15,6 @@ from pipelines.labs.events.learn_events import learn_and_test
 from pipelines.labs.events.streaming import StreamingDetector
 from pipelines.labs.events.targets import exclusive_tiers, per_step_targets
 from pipelines.labs.events.training_recordings import AnnotatedRecording
-from pipelines.labs.features.motion_windows import summaries
 from pipelines.labs.features.step_features import step_features
 from pipelines.labs.features.step_settings import STEP_SECONDS
 from pipelines.labs.observations.metrics import agreement, overlap, tally

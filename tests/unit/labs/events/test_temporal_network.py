@@ -4,13 +4,13 @@ import numpy as np
 import pytest
 import safetensors.numpy
 
+from pipelines.features.motion_windows import NUM_SUMMARY
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.events import fit_detector, tcn
 from pipelines.labs.events.detector import EventDetector
 from pipelines.labs.events.questions import Questions
 from pipelines.labs.events.streaming import StreamingDetector
 from pipelines.labs.events.training_recordings import AnnotatedRecording
-from pipelines.labs.features.motion_windows import NUM_SUMMARY
 from pipelines.labs.features.step_features import step_features
 from pipelines.labs.features.step_settings import StepSettings
 from pipelines.labs.observations.metrics import agreement, tally

@@ -6,7 +6,7 @@ from pipelines.labs.features.step_settings import StepSettings
 from pipelines.labs.features.step_source import StepSource
 from pipelines.labs.features.step_store import is_worth_retrying, problem_of
 from pipelines.labs.features.step_supply import StepSupply
-from pipelines.plan.events import MAX_SKIPPED_BYTES
+from pipelines.runner.plan.events import MAX_SKIPPED_BYTES
 from tests.systems.test_own_videos import write_video
 
 

@@ -7,11 +7,11 @@ import numpy as np
 import pytest
 import safetensors.numpy
 
+from pipelines.features.appearance import ImageEncoder
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.provenance import results_version
 from pipelines.io.threads import CORE_LIMIT
 from pipelines.labs.features import step_source, step_supply
-from pipelines.labs.features.appearance import ImageEncoder
 from pipelines.labs.features.step_features import read_step_features
 from pipelines.labs.features.step_settings import StepSettings
 from pipelines.labs.features.step_source import StepSource

@@ -9,12 +9,12 @@ import pandas as pd
 import pytest
 
 from pipelines import find_events, load_model
+from pipelines.features.appearance import AppearanceEncoder, ImageEncoder
+from pipelines.features.fetch_encoder import download_weights, read_weights
+from pipelines.features.motion_volume import read_motion
 from pipelines.io.errors import ConfigError
 from pipelines.labs.classifiers.linear_probe import pool_features
 from pipelines.labs.classifiers.motion_match import in_parts
-from pipelines.labs.features.appearance import AppearanceEncoder, ImageEncoder
-from pipelines.labs.features.fetch_encoder import download_weights, read_weights
-from pipelines.labs.features.motion_volume import read_motion
 from pipelines.labs.inference.builtin import DINOV2
 from pipelines.labs.inference.paths import split_model
 from tests.searches import motion as run

@@ -7,10 +7,10 @@ import pytest
 
 from pipelines import load_model
 from pipelines.io.errors import ConfigError, MachineError
+from pipelines.io.upgrade.formats import NewerFormatError
 from pipelines.labs.inference import feature_folder
 from pipelines.labs.inference.members import Part, Window
 from pipelines.labs.inference.networks import PretrainedNetwork
-from pipelines.upgrade.formats import NewerFormatError
 from tests.searches import motion as run
 from tests.unit.labs.inference.conftest import build_parts
 

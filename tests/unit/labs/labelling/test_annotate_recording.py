@@ -11,7 +11,6 @@ from werkzeug.exceptions import BadRequest
 
 from pipelines import time_budget
 from pipelines.cli import label
-from pipelines.data.generate_demo import write_video
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.datasets.class_shortcuts import ClassKeys
 from pipelines.labs.datasets.csv_adapter import annotated_recordings
@@ -27,6 +26,7 @@ from pipelines.labs.labelling.saved_progress import (
 from pipelines.labs.labelling.sprite_sheets import LAYOUTS, SpriteSheets
 from pipelines.labs.studies.event_labels import Entry, EventTable
 from pipelines.settings.datasets import CsvOptions
+from pipelines.video.datasets.generate_demo import write_video
 from tests.editor import EditorPage
 from tests.numbered_videos import SIZE, number_in, write_numbered
 from tests.unit.labs.labelling.conftest import write_clip

@@ -3,8 +3,8 @@ import shutil
 import numpy as np
 import pytest
 
-from pipelines.data.catalog import list_videos, split_names
 from pipelines.io.errors import DatasetError
+from pipelines.runner.datasets.catalog import list_videos, split_names
 from pipelines.video.cut_segment import cut_segment
 from pipelines.video.decoding import VideoReader
 from pipelines.video.probe_videos import part_of, probe_file

@@ -14,7 +14,7 @@ from scipy import stats
 from docs.scripts import score_totals
 from docs.scripts.simulate_coverage import total_coverage
 from pipelines import PipelineError, agreement, time_budget
-from pipelines.evaluation.intervals import estimate_icc
+from pipelines.features.evaluation.intervals import estimate_icc
 from pipelines.labs.annotations.bouts import BoutCriterion
 from pipelines.labs.annotations.review_table import REVIEWED, STATUS
 from pipelines.labs.annotations.search_record import Validity

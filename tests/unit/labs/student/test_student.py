@@ -9,8 +9,7 @@ import scipy.stats
 import torch
 from msgspec.structs import replace
 
-from pipelines.evaluation.metrics import paired_difference
-from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
+from pipelines.features.evaluation.metrics import paired_difference
 from pipelines.io.errors import ConfigError
 from pipelines.labs.classifiers.linear_probe import pool_features
 from pipelines.labs.classifiers.unlabelled_clips import UnlabelledUse
@@ -20,8 +19,9 @@ from pipelines.labs.student.comparison import Measurement, StudentComparison
 from pipelines.labs.student.export_student import inverse_temperature
 from pipelines.labs.student.extract_student_inputs import NUM_STORED_PAIRS, TESTED_PAIRS
 from pipelines.models.image_network import licence_of
+from pipelines.papers.evaluation.prediction_store import PredictionRow, write_predictions
+from pipelines.papers.training.engine import CheckpointFolder
 from pipelines.settings.training import RgbStudentRecipe
-from pipelines.training.engine import CheckpointFolder
 from pipelines.video.decoding import VideoReader
 
 # Waypoints (x, y) of a sprite over 4 s. The first two differ only in the order of their motions.

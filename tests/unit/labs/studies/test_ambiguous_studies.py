@@ -12,7 +12,7 @@ from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.labelling.review import open_review
 from pipelines.labs.studies.event_labels import Entry
-from pipelines.plan.stage import hashed_settings
+from pipelines.runner.plan.stage import hashed_settings
 from pipelines.settings.datasets import CsvOptions
 from tests.annotation_files import write_eaf
 from tests.films import greys, write_film

@@ -6,11 +6,11 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from pipelines.data.catalog import remark_on_other_files
 from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets.csv_adapter import annotated
 from pipelines.labs.inference.paths import video_paths
 from pipelines.labs.tracks.track_files import find_track_files, tracks_without_video
+from pipelines.runner.datasets.catalog import remark_on_other_files
 from pipelines.settings.datasets import CsvOptions
 from tests.pose_recordings import SCORER, tracks_of, write_recording
 

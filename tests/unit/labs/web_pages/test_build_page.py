@@ -11,14 +11,14 @@ import pandas as pd
 import pytest
 
 from pipelines.cli.main import build_parser
-from pipelines.data.manifest import ProbedVideo, write_manifest
-from pipelines.data.report_overlap import OVERLAP_SCHEMA
-from pipelines.evaluation.prediction_store import PredictionRow, write_predictions
+from pipelines.features.reports.clips import DatasetConfig
 from pipelines.io.parquet import write_table
 from pipelines.labs.labelling import choose_clips
 from pipelines.labs.web_pages import build_page
-from pipelines.reports.clips import DatasetConfig
-from pipelines.tables.compare_methods import MethodConfig, compare, write_comparison
+from pipelines.papers.evaluation.prediction_store import PredictionRow, write_predictions
+from pipelines.papers.tables.compare_methods import MethodConfig, compare, write_comparison
+from pipelines.video.datasets.manifest import ProbedVideo, write_manifest
+from pipelines.video.datasets.report_overlap import OVERLAP_SCHEMA
 from pipelines.video.probed_files import Problem, write_problems
 from tests.browser import browser_page
 from tests.commands import run_command

@@ -17,7 +17,7 @@ from pipelines.labs.web_pages.findings import (
     untested,
     without_background,
 )
-from pipelines.tables.compare_methods import Compared
+from pipelines.papers.tables.compare_methods import Compared
 
 
 def predictions(*rows):

@@ -1,1 +1,0 @@
-"""Classification and retrieval on held-out videos, and their metrics."""

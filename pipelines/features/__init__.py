@@ -1,0 +1,1 @@
+"""From videos to vectors: optical flow, trajectories, encoders, embedding and probes."""

@@ -1,0 +1,107 @@
+"""Command: compute images of the frames, flow or motion maps of one shard's videos.
+
+Unlike the training shards, which resize all videos to one size, these images are computed from the
+original videos, keep their aspect ratio, and are compressed only once.
+"""
+
+import math
+from collections import deque
+from collections.abc import Iterable, Iterator
+from functools import partial
+
+from pipelines.features.artifacts.image_store import ImageShardWriter
+from pipelines.features.flow import tvl1  # noqa: F401 - the fork server then loads numba once for all shards
+from pipelines.features.flow.edge_store import encode
+from pipelines.features.flow.export_flow import to_codes
+from pipelines.features.flow.extract_edges import checked_maps
+from pipelines.features.flow.methods import build_flow
+from pipelines.features.flow.reach import CheckedFlow
+from pipelines.io.command import run
+from pipelines.io.errors import reading_planned
+from pipelines.io.progress import Progress
+from pipelines.settings.motion import EdgeParameters, FlowConfig, ImagesConfig, RaftParameters
+from pipelines.video.decoding import FlowStream, FrameArray, VideoReader
+from pipelines.video.probed_files import ProbedFile, Problem, read_probed
+from pipelines.video.ragged_store import Row
+from pipelines.video.shards import VideoArguments, write_shard
+
+
+class ExtractImages(VideoArguments, kw_only=True):
+    kind: str  # frame_images, flow_images or edge_images
+    images: ImagesConfig
+    target_fps: float | None
+    max_frames: int | None
+    flow: FlowConfig | None = None  # Null for frames and frame differences, which need no flow.
+    raft: RaftParameters = RaftParameters()
+    edges: EdgeParameters | None = None  # for edge_images
+
+
+def main(args: ExtractImages) -> None:
+    flow = build_flow(args.flow.source, args.flow, args.raft)[0] if args.flow else None
+    videos = {video.video_id: video for video in read_probed(args.videos)}
+    # Report progress in frames instead of videos, since a shard may hold a single long video.
+    num_frames = sum(video.num_frames for video in videos.values())
+    progress = Progress("extract images", num_frames, "frames")
+    is_clipped = args.kind == "flow_images" and not args.images.float_format
+    bound_px = args.images.bound_px if is_clipped else math.inf
+    remarks: list[Problem] = []
+
+    def add(writer: ImageShardWriter, video: ProbedFile) -> None:
+        size = args.images.reduced_side_px(video.height, video.width)
+        checked = CheckedFlow(flow, bound_px) if flow else None
+        with (
+            reading_planned(path := args.root / video.path, video.size_bytes, video.checksum),
+            VideoReader(path, size, args.target_fps, args.max_frames) as reader,
+        ):
+            frames = _counted(reader, video.num_frames, progress)
+            writer.add(video.video_id, reader.fps, _images(frames, checked, args))
+        if checked and checked.is_unreliable():
+            detail = f"{video.path} ({sum(checked.is_lost)} of {len(checked.is_lost)} pairs)"
+            remarks.append(Problem(video.video_id, "extract_images", "unreliable-flow", detail))
+
+    first_frame = args.edges.frame_gap if args.edges else 0
+    writer = partial(ImageShardWriter, kind=args.kind, config=args.images, first_frame=first_frame)
+    with progress:
+        write_shard(args, videos, "extract_images", writer, add, remarks)
+
+
+def _counted(reader: VideoReader, num_frames: int, progress: Progress) -> Iterator[FrameArray]:
+    start = progress.done
+    for frame in reader:
+        yield frame
+        progress.reach(start + reader.number)
+    progress.reach(start + num_frames)
+
+
+def _images(
+    frames: Iterator[FrameArray], flow: FlowStream | None, args: ExtractImages
+) -> Iterator[Row]:
+    if edges := args.edges:
+        return (encode(values, edges.kind)[0] for values in checked_maps(frames, edges, flow))
+    if flow:
+        return _frames_with_flow(frames, flow, args.images)
+    return frames
+
+
+def _frames_with_flow(
+    frames: Iterable[FrameArray], flow: FlowStream, config: ImagesConfig
+) -> Iterator[Row]:
+    """Yield each frame, followed by its flow: two images, or float32 (H, W, 2)."""
+    waiting = deque[FrameArray]()  # RAFT reads a batch of frames before it yields their flow.
+
+    def queued() -> Iterator[FrameArray]:
+        for frame in frames:
+            waiting.append(frame)
+            yield frame
+
+    for field in flow(queued()):
+        yield waiting.popleft()
+        if config.float_format:
+            yield field.transpose(1, 2, 0)
+        else:
+            yield from to_codes(field, config.bound_px)
+    yield from waiting
+
+
+if __name__ == "__main__":
+    run(main, ExtractImages)

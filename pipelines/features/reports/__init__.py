@@ -1,0 +1,1 @@
+"""The templates and video previews that all HTML reports share."""

@@ -1,0 +1,1 @@
+"""The four papers: training, evaluation, tables and figures."""

@@ -1,0 +1,1 @@
+"""Classification and retrieval on held-out videos."""

@@ -1,0 +1,540 @@
+"""Task-agnostic training loop with validation, checkpointing and exact resume."""
+
+import io
+import itertools
+import logging
+import math
+import shutil
+import sys
+import time
+import zipfile
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import ExitStack, contextmanager, nullcontext
+from dataclasses import dataclass, field
+from pathlib import Path
+from types import MappingProxyType
+from typing import Any, NamedTuple
+
+import torch
+from torch import Tensor, nn
+from torch.nn.modules.batchnorm import _BatchNorm
+from torch.optim import Optimizer
+from torch.utils.data import default_collate
+
+from pipelines.io.atomic import write_bytes
+from pipelines.io.dead_workers import is_dead_worker
+from pipelines.io.errors import PipelineError, raise_machine_error
+from pipelines.io.file_identity import digest_of, size_and_time
+from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED, Progress
+from pipelines.io.upgrade.checkpoints import FORMAT, adopt_folder, upgrade_state
+from pipelines.models.device import arithmetic, is_compilation_enabled, uncompiled
+from pipelines.models.recomputation import preserved_statistics
+from pipelines.papers.training.diagnostics import Diagnostics, Step
+from pipelines.papers.training.distributed import (
+    accumulating,
+    broadcast,
+    data_parallel,
+    gather_lists,
+    is_distributed,
+    num_processes,
+    rank,
+    seed_step,
+    summed,
+    weighted_means,
+)
+from pipelines.papers.training.monitors import (
+    captured_outputs,
+    feature_health,
+    head_health,
+    non_finite_error,
+)
+from pipelines.papers.training.optimizer import learning_rate
+from pipelines.papers.training.tasks import Batch, Task, evaluating
+from pipelines.settings.former import without_former_values
+from pipelines.settings.training import RecipeConfig
+
+log = logging.getLogger(__name__)
+
+# Checkpoints are not rule outputs, because Snakemake deletes the outputs of a killed job. They are
+# in `scratch/<stage>/<digest>/`, so a run never resumes from a different config, code or input.
+
+
+class CheckpointFolder:
+    """Checkpoint of one run, written atomically and removed once the model is saved."""
+
+    def __init__(
+        self, root: Path, identity: Mapping[str, str], inputs: Sequence[Path], content: str = ""
+    ) -> None:
+        """Name the checkpoint folder by a hash of the provenance and `content`, the data's digest.
+
+        If `content` is empty, the paths, sizes and mtimes of `inputs` are hashed instead.
+        """
+        text = "".join(f"{key}={identity[key]};" for key in ("code", "config", "seed"))
+        text = without_former_values(text) + identity.get("own_code", "")
+        text += content
+        for path in () if content else inputs:
+            text += ":".join(map(str, [path, *size_and_time(path)])) + ";"
+        self.folder = root / digest_of(text.encode())[:16]
+        adopt_folder(self.folder, identity["code"], text)
+        self.path = self.folder / "last.pt"
+
+    def load(self) -> dict[str, Any] | None:
+        """Load the last checkpoint, or return None if there is none.
+
+        A corrupt checkpoint is renamed to ``last.pt.damaged`` with a warning, and training starts
+        from scratch. System errors, such as I/O errors, are raised and leave the file in place.
+        """
+        if not self.path.exists():
+            return None
+        try:
+            return _parsed(self.path.read_bytes())
+        except Exception as error:  # noqa: BLE001 - a corrupt file can raise anything
+            raise_machine_error(error, self.path)
+            aside = self.path.with_name(f"{self.path.name}.damaged")
+            self.path.replace(aside)
+            log.warning(
+                f"{self.path} cannot be read ({error}): training starts from scratch; the file "
+                f"was renamed to {aside.name}"
+            )
+            return None
+
+    def save(self, state: Mapping[str, Any]) -> None:
+        buffer = io.BytesIO()
+        torch.save(dict(state), buffer)
+        write_bytes(self.path, buffer.getvalue())
+
+    def clear(self) -> None:
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+
+def _parsed(content: bytes) -> dict[str, Any]:
+    # torch.load does not verify the archive's checksums.
+    with zipfile.ZipFile(io.BytesIO(content)) as archive:
+        damaged = archive.testzip()
+    if damaged is not None:
+        raise zipfile.BadZipFile(f"bad checksum of {damaged}")
+    return torch.load(io.BytesIO(content), weights_only=True, map_location="cpu")
+
+
+# History column: the maximum number of micro-batches per batch; absent if no batch was split.
+MICRO_BATCHES = "num_micro_batches"
+# Data source: (start, stop) -> the batches in that range, deterministically. Each step uses
+# `grad_accum_steps` batches, and each process gets its own part of every batch.
+Batches = Callable[[int, int], Iterable[Batch]]
+# A metric of a task, computed at each validation.
+Measure = Callable[[Task], float]
+
+
+def ignore_row(row: Mapping[str, float]) -> None:
+    """Do nothing; this is the default `report` callback of `train`."""
+
+
+@dataclass
+class Run:
+    """State of a training run; `state` returns what is checkpointed."""
+
+    task: Task
+    optimizer: Optimizer
+    recipe: RecipeConfig  # With the schedule converted to steps, see `optimizer.in_steps`.
+    step: int = 0  # Steps taken.
+    history: list[dict[str, float]] = field(default_factory=list)  # A row per validation interval.
+    # Running sums of the logged scalars since the last history row.
+    sums: dict[str, float] = field(default_factory=dict)
+    counts: dict[str, float] = field(default_factory=dict)  # The number of steps in each sum.
+    best_score: float = -math.inf  # Highest validation score; ties go to the later step.
+    best_step: int = 0
+    # Weights of `task.model` at `best_step`.
+    best_state: dict[str, Tensor] = field(default_factory=dict)
+    num_micro_batches: int = 1  # Micro-batches per batch, see `pipelines.papers.training.fitting`.
+    is_recomputed: bool = False  # Whether the task has activation checkpointing.
+    grad_norm: float = math.nan  # L2 norm of the latest gradient, before clipping.
+    # Durations of the latest steps, with the wait for the next step's data.
+    step_seconds: deque[float] = field(default_factory=lambda: deque(maxlen=200))
+
+    def __post_init__(self) -> None:
+        # Small gradients underflow in float16 unless the loss is scaled up.
+        self.scaler = torch.amp.GradScaler("cuda", enabled=self.recipe.precision == "float16")
+
+    def state(self) -> dict[str, Any]:
+        """Return the state needed to resume bit-identically on the same device."""
+        cuda = torch.cuda.get_rng_state() if self._is_on("cuda") else None
+        mps = torch.mps.get_rng_state() if self._is_on("mps") else None
+        return {
+            "format": FORMAT,
+            "task": self.task.state_dict(),
+            "optimizer": self.optimizer.state_dict(),
+            # Save buffers, train/eval modes and `requires_grad`: an objective may change them.
+            "buffers": dict(self.task.named_buffers()),  # Includes non-persistent buffers.
+            "modes": [layer.training for layer in self.task.modules()],
+            "requires_grad": [weight.requires_grad for weight in self.task.parameters()],
+            "scaler": self.scaler.state_dict(),
+            "rng": {"cpu": torch.get_rng_state(), "cuda": cuda, "mps": mps},
+            "step": self.step,
+            "history": self.history,
+            "sums": self.sums,
+            "counts": self.counts,
+            "best": (self.best_score, self.best_step, self.best_state),
+        }
+
+    def resume(self, state: Mapping[str, Any]) -> None:
+        """Restore a checkpoint made by `state`."""
+        for name, values in state["buffers"].items():
+            self._restore_buffer(name, values, name in state["task"])
+        self.task.load_state_dict(state["task"])
+        self.optimizer.load_state_dict(state["optimizer"])
+        self.scaler.load_state_dict(state["scaler"])
+        # SyncBatchNorm keeps the layer order, so the saved train/eval modes still match.
+        for layer, mode in zip(self.task.modules(), state["modes"], strict=True):
+            layer.training = mode
+        for weight, is_trained in zip(self.task.parameters(), state["requires_grad"], strict=True):
+            weight.requires_grad = is_trained
+        torch.set_rng_state(state["rng"]["cpu"])
+        if self._is_on("cuda") and state["rng"]["cuda"] is not None:
+            torch.cuda.set_rng_state(state["rng"]["cuda"])
+        if self._is_on("mps") and state["rng"]["mps"] is not None:
+            torch.mps.set_rng_state(state["rng"]["mps"])
+        self.step, self.history, self.sums = state["step"], state["history"], state["sums"]
+        self.best_score, self.best_step, self.best_state = state["best"]
+        self.counts = state["counts"]
+
+    @torch.no_grad()
+    def _restore_buffer(self, name: str, values: Tensor, is_persistent: bool) -> None:
+        """Restore a buffer, which may have grown or been created during the training."""
+        path, _, key = name.rpartition(".")
+        layer = self.task.get_submodule(path)
+        buffer = getattr(layer, key, None)
+        if buffer is not None and buffer.shape == values.shape:
+            buffer.copy_(values)
+        else:
+            device = next(self.task.parameters()).device
+            layer.register_buffer(key, values.to(device), is_persistent)
+
+    def _is_on(self, device_type: str) -> bool:
+        return any(parameter.device.type == device_type for parameter in self.task.parameters())
+
+    def learning_rate(self) -> float:
+        """Return the learning rate of the next step."""
+        scores = [row["validation_score"] for row in self.history if "validation_score" in row]
+        return learning_rate(self.recipe.schedule, self.recipe.learning_rate, self.step, scores)
+
+    def add(self, values: Mapping[str, float]) -> None:
+        """Accumulate the logged scalars of one step."""
+        for name, value in values.items():
+            self.sums[name] = self.sums.get(name, 0.0) + value
+            self.counts[name] = self.counts.get(name, 0.0) + 1
+        if self.num_micro_batches > self.sums.get(MICRO_BATCHES, 1):
+            self.sums[MICRO_BATCHES] = float(self.num_micro_batches)
+
+    def means(self) -> dict[str, float]:
+        """Return the step and the mean of each logged value since the last call; reset the sums."""
+        # The number of micro-batches is logged as a maximum, not as a mean.
+        self.counts[MICRO_BATCHES] = 1
+        row = {name: total / self.counts[name] for name, total in self.sums.items()}
+        self.sums.clear()
+        self.counts.clear()
+        return row | {"step": float(self.step)}
+
+    def record(self, row: dict[str, float]) -> None:
+        """Append a history row, and snapshot the weights if its score is the best so far."""
+        self.history.append(row)
+        score = row.get("validation_score", math.nan)  # NaN is never better
+        if score >= self.best_score:
+            self.best_score, self.best_step = score, self.step
+            state = self.task.model.state_dict()
+            self.best_state = {name: value.detach().clone() for name, value in state.items()}
+
+    def final_weights(self) -> tuple[dict[str, Tensor], int]:
+        """Return the weights to save (best or last, as the recipe specifies) and their step."""
+        if self.recipe.checkpoint == "best" and self.best_state:
+            return self.best_state, self.best_step
+        return self.task.model.state_dict(), self.step
+
+
+def train(
+    run: Run,
+    batches: Batches,
+    validate: Measure | None,
+    checkpoints: CheckpointFolder,
+    checkpoint_seconds: float,
+    device: torch.device,
+    label: str,
+    measures: Mapping[str, Measure] = MappingProxyType({}),
+    report: Callable[[Mapping[str, float]], None] = ignore_row,
+    report_step: Callable[[int, Mapping[str, float]], None] | None = None,
+) -> None:
+    """Train `run` in place to the end of its schedule, resuming from a checkpoint if present.
+
+    `validate` computes the validation score, and `measures` further history columns. `report`
+    receives every history row, starting with the restored ones. `report_step` receives the number
+    of every step with its loss, learning rate and `Diagnostics`, before a checkpoint is saved.
+    """
+    # Read the run's seed first: resuming overwrites it with the seed of the last step.
+    seed = torch.initial_seed()
+    run.task.train()
+    _begin(run, checkpoints, label)
+    for row in run.history:
+        report(row)
+    task, recipe, schedule = run.task, run.recipe, run.recipe.schedule
+    num_steps, count = schedule.length, recipe.grad_accum_steps
+    network, saved = data_parallel(task), time.monotonic()
+    groups = in_groups(batches(run.step * count, num_steps * count), count)
+    group = next(groups, None)
+    diagnostics = Diagnostics(device)
+    with (
+        _prefetching_thread(device) as prefetcher,
+        Progress(label, num_steps, "steps", done=run.step, is_shown=rank() == 0) as progress,
+    ):
+        while group:
+            rate = run.learning_rate()
+            for parameters in run.optimizer.param_groups:
+                parameters["lr"] = rate * parameters.get("share", 1.0)
+            _prepare_step(run, seed)
+            is_last = run.step + 1 == num_steps
+            is_validated = is_last or (run.step + 1) % schedule.validate_every == 0
+            step_info = {"label": label, "step": run.step, "learning_rate": rate}
+            # Prefetch only during the step itself: task hooks and validation read the same stores,
+            # which are not thread-safe.
+            upcoming = prefetcher.submit(next, groups, None)
+            started = time.monotonic()
+            with ExitStack() as hooks:
+                features, *embeddings = (
+                    hooks.enter_context(captured_outputs(module, is_validated))
+                    for module in (getattr(task.model, "backbone", None), *task.projection_heads())
+                )
+                values = take_step(run, network, group, device, step_info, checkpoints.folder)
+            computed = time.monotonic()
+            wait([upcoming])
+            waited_seconds = time.monotonic() - computed
+            task.after_step()
+            run.step_seconds.append(time.monotonic() - started)
+            run.step += 1
+            run.add(values | {"learning_rate": rate})
+            measured = diagnostics.add(Step(run.step_seconds[-1], waited_seconds, run.grad_norm))
+            if report_step:
+                report_step(run.step, {"loss": values["loss"], "learning_rate": rate} | measured)
+
+            if is_validated:
+                # Batch norm's running statistics differ between processes; use those of rank 0.
+                broadcast(task.buffers())
+                row = run.means() | feature_health(features[-run.num_micro_batches :])
+                row |= head_health(embeddings)
+                with evaluating(task), uncompiled(), arithmetic(recipe.precision, device):
+                    row |= {name: measure(task) for name, measure in measures.items()}
+                    if validate is not None:
+                        row["validation_score"] = validate(task)
+                run.record(row)
+                logged = (row | diagnostics.end_interval()).items()
+                summary = " ".join(f"{name} {v:.4g}" for name, v in logged if name != "step")
+                log.info("step %d of %d: %s", run.step, num_steps, summary)
+                report(row)
+
+            if not is_last and time.monotonic() - saved >= checkpoint_seconds:
+                if rank() == 0:
+                    checkpoints.save(run.state())
+                    log.info("%s %d", CHECKPOINT_SAVED, run.step)
+                saved = time.monotonic()
+            progress.advance()
+            group = upcoming.result()
+
+
+@torch.no_grad()
+def recompute_statistics(
+    run: Run, batches: Batches, num_batches: int, device: torch.device
+) -> None:
+    """Give a finished run's final weights the mean batch norm statistics of training batches.
+
+    This is precise batch norm (Wu and Johnson 2021). Frozen statistics are left alone.
+    """
+    task, recipe = run.task, run.recipe
+    task.model.load_state_dict(run.final_weights()[0])
+    layers = [layer for layer in task.model.modules() if isinstance(layer, _BatchNorm)]
+    num_batches = min(num_batches, run.step * recipe.grad_accum_steps)
+    for count, batch in enumerate(_micro_batches(run, batches(0, num_batches), device), start=1):
+        for layer in layers:
+            layer.momentum = 1 / count  # A cumulative mean.
+        with uncompiled(), arithmetic(recipe.precision, device):
+            task(batch)
+    if run.best_state:
+        run.best_state = task.model.state_dict()
+
+
+@contextmanager
+def _prefetching_thread(device: torch.device) -> Iterator[ThreadPoolExecutor]:
+    """Yield a thread that prefetches batches.
+
+    After Ctrl-C or the death of a loader worker the thread may hang, so it is then not joined.
+    """
+    settings = torch.get_num_threads(), device
+    thread = ThreadPoolExecutor(1, initializer=_share_settings, initargs=settings)
+    try:
+        yield thread
+    finally:
+        error = sys.exception()
+        thread.shutdown(wait=not (isinstance(error, KeyboardInterrupt) or is_dead_worker(error)))
+
+
+def _share_settings(num_threads: int, device: torch.device) -> None:
+    """Apply the main thread's torch thread count and CUDA device to a new thread."""
+    torch.set_num_threads(num_threads)
+    # New threads default to the first GPU, as does "cuda" without an index.
+    if device.type == "cuda" and device.index is not None:
+        torch.cuda.set_device(device)
+
+
+class _MicroBatchResult(NamedTuple):
+    """A micro-batch of a step."""
+
+    share: float  # The micro-batch's fraction of the step's samples, over all processes.
+    outputs: dict[str, Tensor]  # The loss and the logged scalars, detached.
+
+
+class _StepSummary(NamedTuple):
+    means: dict[str, float]  # Means of the loss and of the logged scalars.
+    grad_norm: float
+    has_overflowed: bool  # whether a gradient is not finite
+
+
+def take_step(
+    run: Run,
+    network: nn.Module,
+    batches: Sequence[Batch],
+    device: torch.device,
+    facts: Mapping[str, object],
+    folder: Path,
+) -> dict[str, float]:
+    """Take one optimiser step and return the mean loss and logged scalars over its samples.
+
+    `network` is the run's task, wrapped by `data_parallel`. Accumulating over batches and processes
+    of any size gives the gradient of one large batch, provided that the loss is a mean over samples
+    and there is no batch norm.
+
+    If the loss or a gradient is not finite, all processes raise `non_finite_error` (with `facts`
+    and `folder`) before the weights change. In float16, an overflowing gradient only skips the
+    step and halves the loss scale, down to 1.
+    """
+    task, optimizer, recipe = run.task, run.optimizer, run.recipe
+    videos = [video_id for batch in batches for video_id in batch["video_id"]]
+    num_samples = float(summed(torch.tensor([len(videos)], dtype=torch.float64)))
+    optimizer.zero_grad(set_to_none=True)
+    parts = _accumulate_gradients(run, network, batches, num_samples, device)
+    run.scaler.unscale_(optimizer)
+    values, run.grad_norm, has_overflowed = _summarise_step(parts, optimizer, device)
+    if not math.isfinite(values["loss"]) or (has_overflowed and run.scaler.get_scale() <= 1):
+        raise non_finite_error(values["loss"], task, videos, facts, folder, recipe.precision)
+    if recipe.clip_grad_norm is not None:
+        nn.utils.clip_grad_norm_(task.parameters(), recipe.clip_grad_norm)
+    run.scaler.step(optimizer)
+    run.scaler.update()
+    return values
+
+
+def _accumulate_gradients(
+    run: Run, network: nn.Module, batches: Sequence[Batch], num_samples: float, device: torch.device
+) -> list[_MicroBatchResult]:
+    """Run the forward and backward pass of each micro-batch."""
+    parts = []
+    is_compiled_and_recomputed = run.is_recomputed and is_compilation_enabled()
+    for number, batch in enumerate(_micro_batches(run, batches, device), start=1):
+        share = len(batch["video_id"]) / num_samples
+        with accumulating(network, is_last=number == len(batches) * run.num_micro_batches):
+            with arithmetic(run.recipe.precision, device):
+                outputs = network(batch)
+            parts.append(
+                _MicroBatchResult(share, {name: value.detach() for name, value in outputs.items()})
+            )
+            with preserved_statistics(run.task) if is_compiled_and_recomputed else nullcontext():
+                # Multiply by the number of processes, since DDP averages their gradients.
+                run.scaler.scale(outputs["loss"] * (share * num_processes())).backward()
+    return parts
+
+
+def _summarise_step(
+    parts: Sequence[_MicroBatchResult], optimizer: Optimizer, device: torch.device
+) -> _StepSummary:
+    optimised = (value for group in optimizer.param_groups for value in group["params"])
+    gradients = [value.grad for value in optimised if value.grad is not None]
+    # A sum is finite only if every entry is.
+    sums = [gradient.sum() for gradient in gradients]
+    norm = nn.utils.get_total_norm([gradient.to_dense() for gradient in gradients])
+    scalars = [value for part in parts for value in part.outputs.values()]
+    numbers = iter(_on_host([norm, *scalars, *sums], device))
+    grad_norm = next(numbers)
+    means = weighted_means(
+        [(share, {name: next(numbers) for name in outputs}) for share, outputs in parts]
+    )
+    return _StepSummary(means, grad_norm, has_overflowed=not all(map(math.isfinite, numbers)))
+
+
+def _on_host(scalars: Sequence[Tensor], device: torch.device) -> list[float]:
+    """Copy scalar tensors to the host in one transfer, since each transfer waits for the GPU."""
+    dtype = torch.float32 if device.type == "mps" else torch.float64
+    return torch.stack([scalar.to(device, dtype).reshape(()) for scalar in scalars]).tolist()
+
+
+def _micro_batches(run: Run, batches: Iterable[Batch], device: torch.device) -> Iterator[Batch]:
+    for batch in batches:
+        if run.num_micro_batches == 1:
+            yield on_device(batch, device)
+            continue
+        with arithmetic(run.recipe.precision, device):
+            parts = run.task.micro_batches(on_device(batch, device), run.num_micro_batches)
+        yield from parts
+
+
+def on_device(batch: Batch, device: torch.device) -> dict[str, Any]:
+    # An asynchronous copy to MPS may read its source after it was freed (pytorch#189690).
+    is_cuda = device.type == "cuda"
+    return {
+        key: value.to(device, non_blocking=is_cuda) if isinstance(value, Tensor) else value
+        for key, value in batch.items()
+    }
+
+
+def in_groups(batches: Iterable[Batch], size: int) -> Iterator[list[Batch]]:
+    """Yield lists of `size` batches; the last may be shorter."""
+    remaining = iter(batches)
+    while group := list(itertools.islice(remaining, size)):
+        yield group
+
+
+# Not inference mode: a layer may cache a tensor and use it later in training.
+@torch.no_grad()
+def mean_score(task: Task, videos: Iterable[Batch], device: torch.device) -> float:
+    """Return the mean `task.score` over all clips; `videos` yields unbatched items.
+
+    Each process may pass any number of the videos, including none.
+    """
+    task.eval()
+    batches = (on_device(default_collate([item]), device) for item in videos)
+    scores = [task.score(batch).flatten() for batch in batches]
+    values = torch.cat(scores).cpu().double() if scores else torch.zeros(0)
+    local_sums = torch.tensor([float(values.sum()), len(values)], dtype=torch.float64)
+    total, count = summed(local_sums).tolist()
+    return float(total / count)
+
+
+def _begin(run: Run, checkpoints: CheckpointFolder, label: str) -> None:
+    """Resume if rank 0 finds a checkpoint, then broadcast its weights."""
+    state = checkpoints.load() if rank() == 0 else None
+    (has_checkpoint,) = gather_lists([state is not None] if rank() == 0 else [])
+    if has_checkpoint and rank() > 0:
+        state = checkpoints.load()
+        if state is None:
+            raise PipelineError(
+                f"process {rank()} cannot read {checkpoints.path}; use a shared file system"
+            )
+    if state is not None:
+        run.resume(upgrade_state(checkpoints.path, state, run.state()))
+        log.info("%s: %s %d of %d", label, RESUMED, run.step, run.recipe.schedule.length)
+    broadcast((*run.task.parameters(), *run.task.buffers()))
+
+
+def _prepare_step(run: Run, seed: int) -> None:
+    """Call `before_step` with the same seed on all processes, then give each its own seed."""
+    if is_distributed():
+        seed_step(seed, run.step)
+    run.task.before_step(run.step)
+    if is_distributed():
+        seed_step(seed, run.step, rank())

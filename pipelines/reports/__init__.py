@@ -1,1 +1,0 @@
-"""Table 5's report, and the templates and video previews that all reports share."""

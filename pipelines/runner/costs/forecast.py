@@ -1,0 +1,360 @@
+"""Estimate a run's time and disk space on this machine before its first job."""
+
+import functools
+import math
+import shutil
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import closing, suppress
+from pathlib import Path
+from statistics import mean
+from typing import Any, NamedTuple
+
+import numpy as np
+import pandas as pd
+
+from pipelines.io.device_speeds import objective_of
+from pipelines.io.errors import PipelineError, listed
+from pipelines.labs.features.step_settings import STEP_SECONDS
+from pipelines.runner.costs.device_memory import describe_memory, known_budget_gb, memory_needs
+from pipelines.runner.costs.durations import duration, with_start
+from pipelines.runner.costs.estimates import (
+    REFERENCE_GPU,
+    Total,
+    datasets_of,
+    disk_size,
+    estimate_from_samples,
+    measured_throughputs,
+)
+from pipelines.runner.costs.hardware import Throughputs, flow_slowness, local_throughputs, slowness
+from pipelines.runner.costs.job_time import JobTime, describe_data_wait
+from pipelines.runner.costs.planned_work import WORK, job_groups
+from pipelines.runner.costs.schedule import Demand, Resources, makespan
+from pipelines.runner.costs.smaller_storage import smaller_storage
+from pipelines.runner.costs.smaller_videos import describe_large_videos
+from pipelines.runner.costs.work import (
+    OTHER_VIDEO,
+    TYPICAL_VIDEOS,
+    Clustering,
+    Jobs,
+    Preprocessing,
+    Training,
+    TypicalVideo,
+)
+from pipelines.runner.plan.datasets import STUDENT_SUBSETS
+from pipelines.runner.plan.events import source_of
+from pipelines.runner.plan.job import Job
+from pipelines.runner.plan.plan import Plan
+from pipelines.settings.checks import converted
+from pipelines.settings.training import VideoNetworkRecipe
+from pipelines.video.datasets.manifest import Video
+from pipelines.video.segments import frames_of
+
+# Warn if a run is estimated to take longer than this.
+LONG_SECONDS = 7 * 86_400
+SMALL_PRESET, FEW_CLASSES = "laptop", 9
+# Number of videos per dataset whose headers are read for the estimate.
+NUM_SAMPLED = 16
+# Large datasets of mixed resolutions get a larger sample, since their few largest videos dominate.
+NUM_SAMPLED_IF_MIXED, LARGE_DATASET = 128, 2000
+# A job without a cost model is assumed to be instant if it requests at most this many minutes.
+QUICK_MINUTES = 60
+# Rules whose time is negligible compared with their upstream jobs.
+SMALL_RULES = (
+    *("probe_videos", "fit_clusters", "assign_pseudolabels", "fit_encoder", "classify_vectors"),
+    *("learn_classifiers", "classify_videos", "compare_motion", "predict_videos"),
+    *("label_with_teacher", "extract_thumbnails", "extract_test_thumbnails"),
+)
+# CPU seconds by rule, as (per video, per second of video).
+SECONDS_BY_VIDEO = {
+    "describe_motion": (0.05, 0.05),
+    "describe_looks": (0.3, 0.01),
+    "extract_student_inputs": (0.15, 0.01),
+    "extract_steps": (1.0, 0.12),
+    "learn_events": (1.0, 0.08),
+    "learn_fast_detector": (0.1, 0.001),
+    "search_recording": (1.0, 0.005),
+}
+# CPU seconds of the rule `extract_steps` when it prepares the video network's input.
+NETWORK_INPUT_SECONDS = (0.1, 0.01)
+STUDENT_SECONDS_PER_SAMPLE, NETWORK_SECONDS_PER_SEQUENCE = 0.003, 0.02
+
+
+class Forecast(NamedTuple):
+    seconds: float  # Duration of the whole run on this machine.
+    seconds_by_rule: Mapping[str, float]  # Mean duration of a job, without start-up.
+    unmeasured: Sequence[str]  # Rules without a time estimate, not counted in `seconds`.
+    hardware: str
+    total: Total  # Compute hours and disk space if a GPU were used.
+    free_gb: float
+    gpu: str = REFERENCE_GPU  # The GPU that `total` is for.
+    remarks: Sequence[str] = ()  # Further lines to print, such as the GPU memory needed.
+    # A recommended workflow profile, or "". For a run that is too large, it is part of `advice`.
+    profile: str = ""
+
+    def __str__(self) -> str:
+        profile = [self.profile] if self.profile and not self.excess else []
+        return "\n".join([self._time_and_disk(), *self.remarks, *profile])
+
+    def _time_and_disk(self) -> str:
+        time = f"{self.seconds / 60:.0f} min" if 90 < self.seconds < 600 else duration(self.seconds)
+        bound = "more than" if self.unmeasured else "about"
+        text = f"This will take {bound} {time} on this machine ({self.hardware})"
+        if not self.total.disk_gb:
+            return f"{text}."
+        needed, free = disk_size(self.total.disk_gb), disk_size(self.free_gb)
+        return f"{text} and {needed} of disk space ({free} free)."
+
+    @property
+    def excess(self) -> str:
+        """Return why the run is too large for this machine, or ""."""
+        if self.total.disk_gb > self.free_gb:
+            return "The disk is too small for this run."
+        return "This machine needs more than a week." if self.seconds > LONG_SECONDS else ""
+
+
+def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forecast:
+    """Estimate a run from the settings of its jobs and a sample of its videos."""
+    compute, num_cores = plan.settings.compute, limits.cores
+    num_gpus = math.ceil(limits.gpus / compute["jobs_per_gpu"])
+    groups = job_groups(plan, jobs)
+    summaries = [summary for summary, _ in groups]
+    samples = {name: sample_videos(plan, name) for name in datasets_of(summaries)}
+    throughputs = local_throughputs()
+    table = estimate_from_samples(summaries, samples, throughputs.values)
+    seconds = {job: seconds_by_video(plan, job) * slowness() for job in jobs}
+    unmeasured = _without_cost_model(jobs)
+    times: dict[tuple[Job, bool, bool], JobTime] = {}
+    for (summary, members), line in zip(groups, table.to_dict("records"), strict=True):
+        is_on_gpu = num_gpus > 0 and pd.notna(line["gpu_hours"])
+        hours = _local_hours(summary, line, is_on_gpu, compute["jobs_per_gpu"])
+        if pd.isna(hours):
+            unmeasured |= {summary.rule} if summary.work else set()
+            continue
+        loading_hours = np.nan_to_num(line["loading_hours"]) * slowness()
+        for job in members:
+            job_hours = hours / len(members), loading_hours / len(members)
+            if speed := _pretraining_speed(job, summary, throughputs, is_on_gpu):
+                job_hours = _sampled_mp(summary, line["amount"]) / len(members) / speed, 0.0
+            threads = min(jobs[job].needs.cores, num_cores)
+            # Data loading overlaps with training (of both MoDist networks), but not with K-means.
+            key = job, is_on_gpu, isinstance(summary.work, Clustering)
+            times[key] = times.get(key, JobTime(threads, is_on_gpu)).plus(*job_hours)
+    for (job, _, _), time in times.items():
+        seconds[job] += 3600 * time.elapsed_hours(compute)
+    results, total = Path("results"), Total.of(table)
+    generated_gb = sum(_generated_gb(plan, job) for job in jobs if job.name == "generate_demo")
+    return Forecast(
+        makespan(jobs, {job: with_start(seconds[job]) for job in jobs}, limits),
+        _mean_by_rule(seconds, unmeasured),
+        sorted(unmeasured),
+        _describe_hardware(num_cores, num_gpus, throughputs.gpu, table),
+        total._replace(disk_gb=total.disk_gb + generated_gb),
+        shutil.disk_usage(results if results.exists() else ".").free / 1e9,
+        throughputs.gpu,
+        [
+            *_remarks(plan, jobs, throughputs),
+            *describe_data_wait(times.values(), compute, num_cores // max(1, num_gpus)),
+            *describe_large_videos(summaries, samples, total),
+        ],
+        suitable_profile(plan, jobs, num_gpus),
+    )
+
+
+def suitable_profile(plan: Plan, jobs: Collection[Job], num_gpus: int) -> str:
+    """Recommend the profile 1_gpu for full-size float32 training on one GPU; else return ""."""
+    targets = {job.wildcards.get("target", "") for job in jobs} & {*plan.settings.targets}
+    is_full_size = any(plan.settings.presets.is_full_size(plan.preset(name)) for name in targets)
+    recipes = (job.stage.settings.get("recipe", {}) for job in jobs if job.name in WORK)
+    if (
+        num_gpus == 1
+        and is_full_size
+        and any(recipe.get("precision") == "float32" for recipe in recipes)
+    ):
+        return (
+            "With one GPU, add --workflow-profile 1_gpu: it trains in bfloat16 and stores large "
+            "datasets as H.264, for about half the time and disk space. Choose it before the first "
+            "job, since switching later repeats finished trainings; see docs/full_size.md."
+        )
+    return ""
+
+
+def _without_cost_model(jobs: Mapping[Job, Demand]) -> set[str]:
+    """Return the rules that have a long time limit but no cost estimate."""
+    slow = {job.name for job, demand in jobs.items() if demand.minutes > QUICK_MINUTES}
+    return slow - {*WORK, *SECONDS_BY_VIDEO, *SMALL_RULES, "train_student", "train_network"}
+
+
+def _local_hours(
+    group: Jobs, line: Mapping[Any, float], is_on_gpu: bool, jobs_per_gpu: int
+) -> float:
+    """Convert reference hours to hours on this machine's GPU or one core; NaN if unmeasured."""
+    if is_on_gpu:
+        return line["gpu_hours"] * jobs_per_gpu
+    slowdown = flow_slowness() if isinstance(group.work, Preprocessing) else slowness()
+    return line["cpu_hours"] * slowdown
+
+
+def _mean_by_rule(seconds: Mapping[Job, float], unmeasured: Collection[str]) -> dict[str, float]:
+    by_rule = defaultdict(list)
+    for job in seconds:
+        by_rule[job.name].append(seconds[job])
+    return {rule: mean(values) for rule, values in by_rule.items() if rule not in unmeasured}
+
+
+def _describe_hardware(num_cores: int, num_gpus: int, gpu: str, table: pd.DataFrame) -> str:
+    cores = "1 core" if num_cores == 1 else f"{num_cores} cores"
+    if table["gpu_hours"].isna().all():
+        return cores
+    gpus = "1 GPU" if num_gpus == 1 else f"{num_gpus} GPUs"
+    return f"{cores}, {gpus}, timed as {gpu}" if num_gpus else f"{cores}, no GPU"
+
+
+def _pretraining_speed(job: Job, group: Jobs, throughputs: Throughputs, is_on_gpu: bool) -> float:
+    """Return the MP per hour of similar earlier pretrainings on this machine; 0 if none ran."""
+    if not isinstance(group.work, Training):
+        return 0.0
+    recipe, backbone = job.stage.settings["recipe"], job.stage.settings["backbone"]
+    key = objective_of(recipe), backbone, recipe["precision"], is_on_gpu
+    return throughputs.pretraining.get(key, 0.0)
+
+
+def _sampled_mp(group: Jobs, trained_mp: float) -> float:
+    """Convert megapixels (MP) trained on to MP sampled, the unit of locally measured speeds.
+
+    Return 0 for MoDist's motion network (`num_jobs` is 0), which the measured speed includes.
+    """
+    assert isinstance(group.work, Training)
+    num_sampled = group.work.recipe.clips_per_video if group.num_jobs else 0
+    return trained_mp * num_sampled / (group.work.clips_per_video or num_sampled or 1)
+
+
+def _remarks(plan: Plan, jobs: Collection[Job], throughputs: Throughputs) -> Iterator[str]:
+    if not (needs := memory_needs(plan, jobs)):
+        return
+    if memory := describe_memory(needs, known_budget_gb(plan.settings.compute, is_local=True)):
+        yield memory
+        if throughputs.measured_on:
+            yield f"Training speeds were measured here, on {listed(throughputs.measured_on)}."
+
+
+def _generated_gb(plan: Plan, job: Job) -> float:
+    """Return the size of the synthetic videos that a job generates."""
+    dataset = job.wildcards["dataset"]
+    (video,), num_videos = sample_videos(plan, dataset), len(plan.datasets.videos(dataset).videos)
+    megapixels = num_videos * video.num_frames * video.height * video.width / 1e6
+    return megapixels * measured_throughputs()["synthetic videos", "", "disk"] / 1e9
+
+
+@functools.cache
+def sample_videos(plan: Plan, dataset: str) -> list[TypicalVideo]:
+    """Return the lengths and sizes of a sample of videos, or typical ones if none is readable."""
+    entry, videos = plan.settings.datasets[dataset], plan.datasets.videos(dataset).videos
+    if synthetic := entry.get("demo_videos"):
+        return [TypicalVideo(*(synthetic[name] for name in TypicalVideo._fields))]
+    sample = _read_headers(entry["root"], videos, NUM_SAMPLED)
+    if len(videos) >= LARGE_DATASET and len({(video.height, video.width) for video in sample}) > 1:
+        sample = _read_headers(entry["root"], videos, NUM_SAMPLED_IF_MIXED)
+    return sample or [TYPICAL_VIDEOS.get(entry["adapter"], OTHER_VIDEO)]
+
+
+def _read_headers(root: str, videos: Sequence[Video], count: int) -> list[TypicalVideo]:
+    from pipelines.labs.tracks.recording_times import recording_times
+    from pipelines.video.container import VideoContainer
+    from pipelines.video.tracker_names import is_track_file
+
+    sample = []
+    for video in videos[:: -(-len(videos) // count)]:
+        path = Path(root, video.path)
+        if is_track_file(path):
+            with suppress(PipelineError):
+                times = recording_times(path)
+                sample.append(TypicalVideo(times.num_frames, times.fps, 0, 0))
+            continue
+        with suppress(PipelineError, OSError), closing(VideoContainer(path)) as file:
+            if num_frames := len(frames_of(video.video_id, file.index.num_frames)):
+                sample.append(TypicalVideo(num_frames, file.index.fps, file.height, file.width))
+    return sample
+
+
+def seconds_by_video(plan: Plan, job: Job) -> float:
+    """Return the reference CPU's seconds for a job of `pipelines.labs`; 0 for other jobs."""
+    if job.name == "train_student":
+        recipe = job.stage.settings["recipe"]
+        num_samples = recipe["schedule"]["length"] * recipe["batch_size"]
+        datasets = job.stage.made_from["clip_dataset"]
+        num_clips = sum(plan.datasets.num_described(name, STUDENT_SUBSETS) for name in datasets)
+        num_samples = max(num_samples, recipe["min_epochs"] * num_clips)
+        return num_samples * STUDENT_SECONDS_PER_SAMPLE
+    if job.name == "train_network":
+        recipe = converted(job.stage.settings["recipe"], VideoNetworkRecipe, "video_network")
+        step_seconds = job.stage.settings["steps"].get("step_seconds", STEP_SECONDS)
+        sources = {source_of(plan, Path(part).parent.name) for part in job.stage.made_from["maps"]}
+        num_steps = sum(source.seconds for source in sources) / step_seconds
+        num_sequences = recipe.num_updates(num_steps) * recipe.videos_per_step
+        return num_sequences * NETWORK_SECONDS_PER_SEQUENCE
+    if job.name not in SECONDS_BY_VIDEO:
+        return 0.0
+    per_video, per_second = SECONDS_BY_VIDEO[job.name]
+    if "source" in job.stage.settings:
+        source = source_of(plan, job.wildcards["stage"])
+        if source.steps.is_for_network:
+            per_video, per_second = NETWORK_INPUT_SECONDS
+        if not source.steps.uses_video:
+            return per_video
+        seconds = source.seconds_of(job.wildcards.get("shard", "0000-of-0001"))
+        return per_video + per_second * seconds
+    dataset = job.wildcards.get("dataset") or job.stage.settings["dataset"]
+    num_videos = len(job.stage.settings.get("ids", plan.datasets.videos(dataset).videos))
+    if job.name == "extract_student_inputs":
+        num_videos = plan.datasets.num_described(dataset, STUDENT_SUBSETS)
+        num_videos //= len(plan.datasets.shards(dataset))
+    if job.name in ("learn_events", "learn_fast_detector"):
+        num_videos = sum(video.has_annotations for video in plan.datasets.recordings(dataset))
+    length = mean(video.duration_seconds for video in sample_videos(plan, dataset))
+    return num_videos * (per_video + per_second * length)
+
+
+def advice(plan: Plan, jobs: Collection[Job], estimate: Forecast) -> str:
+    """Return advice on an oversized run: cheaper settings first, then a smaller experiment."""
+    text = f"{estimate.profile}\n" if estimate.profile else ""
+    if estimate.total.disk_gb > estimate.free_gb:
+        text += smaller_storage(plan, jobs, estimate.free_gb, sample_videos)
+    return text + smaller_run(plan, jobs)
+
+
+def smaller_run(plan: Plan, jobs: Collection[Job]) -> str:
+    if any(job.name == "export_network" for job in jobs):
+        return "`motion pretrain --preset cpu_pretraining` needs no GPU, and is the smallest."
+    targets = sorted({job.wildcards.get("target", "") for job in jobs} & {*plan.settings.targets})
+    if not targets:
+        return f"The preset {SMALL_PRESET} is much smaller than the papers'."
+    target, dataset, lines = targets[0], plan.dataset(targets[0]), []
+    if plan.preset(target) != SMALL_PRESET or plan.datasets.in_target(target) != [dataset]:
+        lines.append(f"targets: {{{target}: {{preset: {SMALL_PRESET}, source: [{dataset}]}}}}")
+    if len({video.label for video in plan.datasets.videos(dataset).videos} - {None}) > FEW_CLASSES:
+        lines.append(f"datasets: {{{dataset}: {{classes: {FEW_CLASSES}}}}}")
+    if not lines:
+        return "Fewer seeds, splits or methods make the run smaller."
+    return "\n  ".join(["For a smaller run, write in config.yaml:", *lines])
+
+
+def dry_run_lines(
+    plan: Plan, jobs: Collection[Job], predict: Callable[[], Forecast]
+) -> Iterator[str]:
+    """Yield a dry run's summary: estimated cost, and the table rows that can't be measured."""
+    tables = [job for job in jobs if job.name == "build_table"]
+    if any(job.name in WORK or job.name in SECONDS_BY_VIDEO for job in jobs):
+        estimate = predict()
+        yield str(estimate)
+        if estimate.unmeasured:
+            yield f"The time of {', '.join(estimate.unmeasured)} is unknown here and not counted."
+        if estimate.total.gpu_hours:
+            yield f"With an {estimate.gpu}: {estimate.total.times()}."
+        if estimate.excess:
+            yield f"{estimate.excess} {advice(plan, jobs, estimate)}"
+        targets = {job.wildcards["target"] for job in tables if job.wildcards["table"] == "table5"}
+        if details := {f"results/{target}_plan.csv" for target in targets}:
+            yield f"For details of Table 5, make {listed(sorted(details))}."
+    for table_and_reason, rows in plan.missing_rows.items() if tables else ():
+        yield f"Not measured in {table_and_reason} ({', '.join(rows)})"

@@ -1,0 +1,175 @@
+import shutil
+from dataclasses import asdict
+from pathlib import Path
+
+import msgspec
+import pandas as pd
+import pytest
+
+from pipelines import evaluate, load_model
+from pipelines.cli import probe_clips, probe_features
+from pipelines.cli.main import build_parser, main
+from pipelines.io.errors import ConfigError, DatasetError
+from pipelines.io.file_identity import file_digest
+from pipelines.models.heads import build_classifier
+from pipelines.models.weights import ModelMeta, save_model
+from pipelines.settings.clips import ClipConfig, FramesConfig
+from pipelines.video.cut_segment import cut_segment
+from pipelines.video.datasets.pretraining_videos import (
+    FILE,
+    PretrainingVideo,
+    write_pretraining_videos,
+)
+from pipelines.video.probe_videos import part_of, probe_file
+from pipelines.video.segments import segment_id
+
+pytestmark = pytest.mark.slow
+
+BACKBONE = "r2plus1d-tiny"
+CLIPS = [f"{label}/day{day}/1.avi" for day in range(4) for label in "ab"]
+
+
+def write_network(folder, seed):
+    clips = ClipConfig(num_frames=2, crop_px=16)
+    stamp = {"config": msgspec.json.encode({"clips": clips}).decode(), "seed": "0"}
+    state = build_classifier(BACKBONE, 3, 0, 0.0, seed).state_dict()
+    save_model(Path(folder, "model.pt"), ModelMeta(BACKBONE, "rgb", 0), state, stamp)
+    Path(folder, "frames.json").write_bytes(msgspec.json.encode(FramesConfig(size=(24, 32))))
+
+
+def pretrain_on(*paths):
+    videos = [PretrainingVideo(**asdict(probe_file(p)), root=str(p.parent)) for p in paths]
+    write_pretraining_videos(
+        Path("net", FILE), videos, {"model_digest": file_digest(Path("net/model.pt"))}
+    )
+
+
+def scored_groups(evaluation):
+    return {*evaluation.predictions["group"]}
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path, make_video, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("OPENBLAS_NUM_THREADS", "1")
+    for seed, name in enumerate(CLIPS):
+        make_video(Path("clips", name), num_frames=24, seed=seed)
+    write_network("net", seed=1)
+    write_network("other", seed=2)
+    monkeypatch.setattr(probe_features, "load_builtin", lambda: load_model("other"))
+
+
+def test_all_features_are_scored_on_the_same_folds(make_video, capsys):
+    pretrain_on(make_video(Path("pool/x.avi"), seed=99))
+    files = {*Path("clips").rglob("*")}
+
+    for _ in range(2):  # The second run replaces the table.
+        main(build_parser().parse_args(["evaluate", "net", "clips", "-o", "scored.csv"]))
+    evaluation = evaluate(load_model("net"), "clips")
+
+    table, scores = pd.read_csv("scored.csv"), evaluation.scores
+    accuracy = (table["label"] == table["predicted"]).groupby(table["features"]).mean()
+    assert [*scores.index] == ["net", "untrained", "builtin"]
+    assert scores["accuracy"].to_dict() == pytest.approx(accuracy.to_dict())
+    assert scores["gain"]["builtin"] == pytest.approx(accuracy["net"] - accuracy["builtin"])
+    assert table.groupby("group")["split"].nunique().tolist() == [1] * 4
+    assert table["features"].value_counts().tolist() == [len(CLIPS)] * 3
+    assert evaluation.num_pretrained_on == 0
+    assert f"{100 * evaluation.accuracy:.1f}" in capsys.readouterr().out
+    assert {*Path("clips").rglob("*")} == files
+
+
+@pytest.mark.parametrize("kind", ["copy", "converted", "named", "deleted copy"])
+def test_a_group_that_the_pretraining_saw_is_not_tested(make_video, kind):
+    clip, video = Path("clips", CLIPS[2]), Path("x.mp4")
+    if kind == "converted":
+        cut_segment(clip.parent, part_of(probe_file(clip), segment_id("1", 0, 24)), video)
+    elif kind == "named":
+        video = make_video(Path("day1.avi"), seed=99)
+    else:
+        shutil.copy(clip, video)
+    pretrain_on(video)
+    if kind == "deleted copy":
+        video.unlink()
+
+    evaluation = evaluate("net", "clips", new_clips=kind == "deleted copy")
+
+    assert scored_groups(evaluation) == {"day0", "day2", "day3"}
+    assert evaluation.num_pretrained_on == 2
+
+
+@pytest.mark.parametrize("moved", [["net", "pool"], ["net"]])
+def test_the_pretraining_videos_are_found_after_a_move(moved):
+    clip, video = Path("clips", CLIPS[2]), Path("pool/x.mp4").absolute()
+    for name in ("pool", "new"):
+        Path(name).mkdir()
+    cut_segment(clip.parent, part_of(probe_file(clip), segment_id("1", 0, 24)), video)
+    pretrain_on(video)
+    for name in moved:
+        shutil.move(name, "new")
+
+    assert scored_groups(evaluate("new/net", "clips")) == {"day0", "day2", "day3"}
+
+
+@pytest.mark.parametrize("kind", ["moved", "replaced", "too many", "no record"])
+def test_videos_that_cannot_be_searched_need_new_clips(make_video, monkeypatch, kind):
+    pretrain_on(video := make_video(Path("pool/x.avi"), seed=99))
+    if kind == "moved":
+        Path("pool").rename("elsewhere")
+    elif kind == "replaced":
+        make_video(video, num_frames=30)
+    elif kind == "too many":
+        monkeypatch.setattr(probe_clips, "MAX_SEARCHED_VIDEOS", 0)
+    else:
+        Path("net", FILE).unlink()
+
+    with pytest.raises(DatasetError, match="--new-clips"):
+        main(build_parser().parse_args(["evaluate", "net", "clips"]))
+
+    main(build_parser().parse_args(["evaluate", "net", "clips", "--new-clips", "-o", "all.csv"]))
+    assert pd.read_csv("all.csv")["video"].nunique() == len(CLIPS)
+
+
+def test_a_subject_that_the_pretraining_saw_is_not_tested():
+    rows = [f"{name},{name[0]},{name[2:6]},m{max(1, int(name[5]))}" for name in CLIPS]
+    Path("clips/annotations.csv").write_text("\n".join(["video,label,group,subject", *rows]))
+    pretrain_on(Path("clips", CLIPS[0]))
+
+    assert scored_groups(evaluate("net", "clips")) == {"day2", "day3"}
+
+
+def test_a_pretraining_on_all_clips_is_refused():
+    pretrain_on(*(Path("clips", name) for name in CLIPS))
+
+    with pytest.raises(DatasetError, match="--labelled"):
+        evaluate("net", "clips")
+
+
+def test_the_users_split_is_followed_without_a_record_or_a_download(monkeypatch):
+    def offline():
+        raise ConfigError("no connection")
+
+    monkeypatch.setattr(probe_features, "load_builtin", offline)
+    rows = [f"{n},{n[0]},{n[2:6]},{'test' if 'day3' in n else 'train'}" for n in CLIPS]
+    Path("clips/annotations.csv").write_text("\n".join(["video,label,group,split1", *rows]))
+    Path("clips", CLIPS[0]).write_text("damaged")
+
+    evaluation = evaluate("net", "clips", new_clips=True)
+
+    assert scored_groups(evaluation) == {"day3"}
+    assert [*evaluation.scores.index] == ["net", "untrained"]
+    assert evaluation.num_pretrained_on is None
+    assert [*evaluation.skipped] == [f"clips/{CLIPS[0]}"]
+
+
+def test_events_are_clips_and_a_pretraining_recording_is_not_tested(make_video):
+    videos = [make_video(Path(f"days/{n}.avi"), num_frames=36, seed=20 + n) for n in range(3)]
+    rows = [f"{video.name},{row}" for video in videos for row in ("0,1,run", "1.5,3,rest")]
+    Path("days/events.csv").write_text("\n".join(["video,start,end,label", *rows]))
+    pretrain_on(videos[0])
+
+    table = evaluate("net", "days").predictions.query("features == 'net'")
+
+    assert sorted(table[["group", "start_frame", "end_frame"]].to_numpy().tolist()) == [
+        [group, *frames] for group in "12" for frames in ([0, 12], [18, 36])
+    ]

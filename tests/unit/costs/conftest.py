@@ -1,1 +1,0 @@
-from tests.unit.plan.conftest import make_plan  # noqa: F401 - a fixture

@@ -1,0 +1,43 @@
+import math
+
+import pytest
+import torch
+
+from pipelines.io.progress import WAITS_FOR_DATA
+from pipelines.papers.training.diagnostics import NUM_JUDGED_STEPS, Diagnostics, Step
+from pipelines.runner.terminal import RunningJob
+
+
+@pytest.fixture(autouse=True)
+def allocator(monkeypatch):
+    monkeypatch.setattr(torch.cuda, "max_memory_allocated", lambda device: 2e9)
+
+
+def test_an_interval_is_weighted_by_time_and_omits_overflows():
+    diagnostics = Diagnostics(torch.device("cuda"))
+    diagnostics.add(Step(9, 9, 9))
+    diagnostics.end_interval()
+    for step in Step(1, 0, 2), Step(1, 0, math.inf), Step(8, 7, 4):
+        diagnostics.add(step)
+
+    assert diagnostics.end_interval() == {"data_wait": 0.7, "grad_norm": 3, "gpu_peak_gb": 2}
+
+
+@pytest.mark.parametrize(
+    ("device", "burst_seconds", "num_warnings"), [("cuda", 12, 1), ("cuda", 4, 0), ("cpu", 12, 0)]
+)
+def test_a_gpu_that_mostly_waits_gets_advice_once(caplog, device, burst_seconds, num_warnings):
+    diagnostics = Diagnostics(torch.device(device))
+    for step in range(3 * NUM_JUDGED_STEPS):
+        waited = 0 if step % 8 else burst_seconds
+        diagnostics.add(Step(1 + waited, waited, 1))
+
+    assert caplog.text.count("compute.num_workers") == num_warnings
+
+
+def test_the_terminal_shows_the_advice_once_while_the_job_runs(tmp_path):
+    job = RunningJob("pretrain", {}, tmp_path / "job.log")
+    job.log.write_text(f"10:00:00 WARNING {WAITS_FOR_DATA} 80 %\n10:00:01 WARNING another\n")
+
+    assert "80 %" in job.news()
+    assert (job.news(), job.outcome()[1]) == ("", ["another"])

@@ -1,0 +1,1 @@
+from tests.unit.runner.plan.conftest import make_plan  # noqa: F401 - a fixture

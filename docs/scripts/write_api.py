@@ -7,6 +7,7 @@ import inspect
 import re
 import sys
 import textwrap
+from annotationlib import Format
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -33,7 +34,7 @@ def entry(name: str) -> Iterator[str]:
     value = getattr(value, member) if member else value
     yield f"### {name}"
     if inspect.isfunction(value):
-        signature = inspect.signature(value)
+        signature = inspect.signature(value, annotation_format=Format.FORWARDREF)
         parameters = [
             parameter.replace(annotation=parameter.empty)
             for parameter in signature.parameters.values()

@@ -8,6 +8,7 @@ import importlib.util
 import inspect
 import linecache
 import sys
+from annotationlib import Format
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from importlib.machinery import ModuleSpec, SourceFileLoader
@@ -157,7 +158,7 @@ def load(reference: str) -> Callable[..., Any]:
 
 def call(builder: Callable[..., Any], *args: object, **options: object) -> Any:  # noqa: ANN401
     """Call a user's class or function; raise a ConfigError if it takes other arguments."""
-    signature = inspect.signature(builder)
+    signature = inspect.signature(builder, annotation_format=Format.FORWARDREF)
     try:
         signature.bind(*args, **options)
     except TypeError as error:

@@ -1,6 +1,7 @@
 """A user's `nn.Module` as a backbone; docs/own_code.md describes its optional attributes."""
 
 import inspect
+from annotationlib import Format
 from collections.abc import Iterable
 from typing import Any
 
@@ -172,7 +173,8 @@ def _checked(network: nn.Module, stage_names: Iterable[str | Iterable[str]]) -> 
 def build_own_backbone(reference: str, in_channels: int) -> Backbone:
     """Build a user's network. It gets `in_channels` if it accepts that or the input is not RGB."""
     builder = code_loading.load(reference)
-    is_told = in_channels != RGB_CHANNELS or "in_channels" in inspect.signature(builder).parameters
+    parameters = inspect.signature(builder, annotation_format=Format.FORWARDREF).parameters
+    is_told = in_channels != RGB_CHANNELS or "in_channels" in parameters
     network = code_loading.call(builder, **({"in_channels": in_channels} if is_told else {}))
     if not isinstance(network, nn.Module):
         raise code_loading.error_at(

@@ -24,26 +24,6 @@ rule extract_flow:
         " --videos {input.videos} --root={params.root:q} --out {output.out}"
 
 
-rule export_flow:
-    input:
-        flow=files(FLOW),
-    output:
-        out="results/motion/images/{stage}/{dataset}/shard-{shard}.zip",
-    log:
-        "logs/flow/export_flow/{stage}-{dataset}-shard-{shard}.log",
-    benchmark:
-        "benchmarks/flow/export_flow/{stage}-{dataset}-shard-{shard}.tsv"
-    conda:
-        ENVIRONMENT
-    resources:
-        **SHARD,
-    params:
-        settings=settings_of(flow.export_flow),
-    shell:
-        "python -m pipelines.features.flow.export_flow {params.settings} --flow {input.flow}"
-        " --out {output.out}"
-
-
 rule extract_edges:
     """Compute motion maps from stored frames or, if their `size` is set, from the videos."""
     input:

@@ -8,8 +8,7 @@ import av
 import cv2
 import numpy as np
 
-from pipelines.features.artifacts.image_store import ImageStore
-from pipelines.features.flow.export_flow import NUM_STEPS, ZERO_CODE
+from pipelines.features.artifacts.image_store import NUM_STEPS, ZERO_CODE, ImageStore
 from pipelines.features.reports.motion_rows import flow_colours
 from pipelines.io.atomic import atomic_path
 from pipelines.video.decoding import FlowArray, FrameArray, VideoReader

@@ -116,10 +116,10 @@ def read_columns(path: Path) -> list[str]:
         return []
 
 
-def table_digest(path: Path, with_stamp: bool = True) -> str:
+def table_digest(path: Path) -> str:
     """Hash a table's values and provenance, except for the versions of the code that wrote it."""
     with reading_artifact(path, "", OSError, ValueError, TypeError, pa.ArrowException):
-        stamp = read_stamp(path) | {"git": "", "versions": ""} if with_stamp else {}
+        stamp = read_stamp(path) | {"git": "", "versions": ""}
         digest = hashlib.sha256(msgspec.json.encode(stamp))
         for column in pq.ParquetFile(path).read().columns:
             digest.update(msgspec.json.encode(_values(column)))

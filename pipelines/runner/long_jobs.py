@@ -4,13 +4,10 @@ import logging
 import math
 from collections.abc import Iterable
 
-from pipelines.io.errors import ConfigError, listed
-from pipelines.runner.costs import smaller_videos
+from pipelines.io.errors import ConfigError
 from pipelines.runner.costs.durations import duration
-from pipelines.runner.costs.estimates import datasets_of
-from pipelines.runner.costs.forecast import sample_videos
 from pipelines.runner.costs.job_forecast import job_minutes
-from pipelines.runner.costs.planned_work import WORK, job_groups
+from pipelines.runner.costs.planned_work import WORK
 from pipelines.runner.job_inputs import is_training
 from pipelines.runner.jobs import requests_gpu
 from pipelines.runner.plan.job import Job, Snakemake, Wildcards
@@ -26,7 +23,6 @@ RESUMING_RULES = {
     *("train_network", "train_student", "extract_student_inputs"),
     *("describe_motion", "describe_looks", "encode_videos"),
 }
-MAX_SHARDS = 9999  # Shard names have four digits.
 
 log = logging.getLogger(__name__)
 
@@ -63,7 +59,10 @@ class LongJobs:
                 f"its time limit is {duration(60 * limit)}"
             )
             if is_at_limit := self._cluster.is_at_partition_limit(job):
-                problem += f", the most that its partition allows. {self._remedies(job, minutes)}"
+                problem += (
+                    ", the most that its partition allows. Choose a longer partition, or shorten "
+                    "the jobs with a larger datasets.NAME.num_shards; see docs/cluster.md."
+                )
             else:
                 option = f"--set-resources {rule}:runtime={math.ceil(MARGIN * minutes)}"
                 problem += f". To raise it, add {option}."
@@ -81,26 +80,6 @@ class LongJobs:
     def _forecast_minutes(self, job: Snakemake) -> float:
         has_gpu = requests_gpu(job.resources)
         return self.needed_minutes(job.rule, job.wildcards, job.threads, has_gpu) / MARGIN
-
-    def _remedies(self, job: Snakemake, minutes: float) -> str:
-        plan, has_gpu, remedies = self._plan, requests_gpu(job.resources), []
-        if names := self._cluster.partitions_allowing(MIN_MARGIN * minutes, has_gpu):
-            key = "slurm_gpu_partition" if has_gpu else "slurm_partition"
-            remedies.append(f"set compute.{key} to a longer partition: {listed(names)}")
-        if (dataset := job.wildcards.get("dataset")) and job.wildcards.get("shard"):
-            factor = MARGIN * minutes / _limit(job)
-            num_shards = math.ceil(factor * len(plan.datasets.shards(dataset)))
-            if num_shards <= min(MAX_SHARDS, len(plan.datasets.videos(dataset).videos)):
-                remedies.append(
-                    f"add --config set=datasets.{dataset}.num_shards={num_shards} for shorter "
-                    "jobs, which repeats the finished work on this dataset"
-                )
-        groups = [group for group, _ in job_groups(plan, [self._job(job.rule, job.wildcards)])]
-        samples = {name: sample_videos(plan, name) for name in datasets_of(groups)}
-        saved_minutes = 60 * smaller_videos.downscaling_saves(groups, samples)[0]
-        if saved_minutes and minutes - saved_minutes < _limit(job):
-            remedies.append(f"add {smaller_videos.SETTING}, which changes the trajectories")
-        return f"You can {'; or '.join(remedies or ['run it on a machine without that limit'])}."
 
 
 def _limit(job: Snakemake) -> float:

@@ -6,7 +6,6 @@ import subprocess
 import sys
 import tempfile
 import time
-import zipfile
 from pathlib import Path
 
 import cv2
@@ -14,7 +13,8 @@ import numpy as np
 import torch
 from torchvision.models.optical_flow import raft_large
 
-from pipelines.features.flow import export_flow, extract_flow
+from pipelines.features.artifacts.image_store import to_codes
+from pipelines.features.flow import extract_flow
 from pipelines.features.flow.extract_flow import FlowStore
 from pipelines.features.flow.methods import opencv_flow
 from pipelines.features.flow.raft import RaftFlow, RaftNetwork
@@ -30,7 +30,6 @@ from tests.benchmarks.contest import Contest, benchmark, cpu_seconds, rate
 from tests.benchmarks.material import (
     demo_flow,
     frame_shard,
-    made_by,
     moving_texture,
     preset_value,
     sections,
@@ -100,7 +99,7 @@ def flow_images():
         for clip in folder.iterdir():
             with VideoReader(clip, None) as reader:
                 for pair in itertools.pairwise(map(grey, reader)):
-                    for image in export_flow.to_codes(opencv_flow(*pair, Tvl1Parameters()), 20):
+                    for image in to_codes(opencv_flow(*pair, Tvl1Parameters()), 20):
                         cv2.imwrite("peer.jpg", image)
         return cpu_seconds() - start
 
@@ -175,9 +174,12 @@ def reading(store, clips, num_frames):
 
 @benchmark("random 16-field clips from a shard", "clips/s", peer="JPEG files", target=1.0)
 def clips_beside_images():
-    store, told = FlowStore([demo_flow()]), sections("demo", "motion.export")
-    with zipfile.ZipFile(made_by(export_flow, "images.zip", flow=demo_flow(), **told)) as archive:
-        archive.extractall("images")
+    store = FlowStore([demo_flow()])
+    for video_id, num_frames in store.num_frames.items():
+        Path("images", video_id).mkdir(parents=True, exist_ok=True)
+        for number, field in enumerate(store.read(video_id, np.arange(num_frames - 1)), 1):
+            for axis, image in zip("xy", to_codes(field, 20), strict=True):
+                cv2.imwrite(f"images/{video_id}/flow_{axis}_{number:05d}.jpg", image)
     clips = random_clips(store, 16)
 
     def peer():

@@ -4,7 +4,6 @@ import csv
 import json
 import re
 import shutil
-import zipfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from xml.etree import ElementTree
@@ -221,19 +220,6 @@ def test_models_hold_what_is_declared(produced, file):
     assert {tensor.dtype for tensor in content["state"].values()} == {torch.float32, torch.int64}
 
 
-@pytest.mark.parametrize("file", of_format(".zip"))
-def test_archives_hold_what_is_declared(produced, file):
-    with zipfile.ZipFile(made(produced, file)) as archive:
-        _, *images = archive.namelist()
-        description = json.loads(archive.read("flow_images.json"))
-
-    assert {re.sub(r"^.+/(.+_)\d{5}", r"\1", name) for name in images} == {
-        "flow_x_.jpg",
-        "flow_y_.jpg",
-    }
-    assert [*description] == [*declared(file)]
-
-
 @pytest.mark.parametrize("file", of_format(".png"))
 def test_pictures_hold_what_is_declared(produced, file):
     path = made(produced, file)
@@ -266,7 +252,7 @@ def test_csv_holds_what_is_declared(produced, file):
                 assert kind == "text" or "measured" not in row
 
 
-@pytest.mark.parametrize("file", of_format(*BINARY, ".zip", ".png", ".svg"))
+@pytest.mark.parametrize("file", of_format(*BINARY, ".png", ".svg"))
 def test_the_stamp_has_the_declared_fields(produced, file):
     stamp, fields = read_stamp(made(produced, file)), [*Stamp.__annotations__]
     if file.rule in ("probe_videos", "list_action_boxes"):
@@ -296,8 +282,6 @@ def read_stamp(path: Path) -> dict[str, str]:
                 return json.loads(source.attrs["stamp"])
         case ".parquet":
             return json.loads(pq.read_schema(path).metadata[b"stamp"])
-        case ".zip":
-            return json.loads(zipfile.Path(path, "flow_images.json").read_text())["stamp"]
         case ".png":
             with Image.open(path) as picture:
                 return json.loads(picture.text["stamp"])

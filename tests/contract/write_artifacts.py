@@ -53,7 +53,6 @@ ARTIFACTS = {
     "frames": ("decode_frames.out", "video.frame_store:FrameLayout"),
     "frame index": ("index_frames.out", "video.frame_store:IndexedVideo"),
     "flow": ("extract_flow.out", "features.flow.extract_flow:FlowLayout"),
-    "flow images": ("export_flow.out", "features.flow.export_flow:Description"),
     "edges": ("extract_edges.out", "features.flow.edge_store:EdgeLayout"),
     "edge index": ("index_edges.out", "features.flow.edge_store:IndexedEdges"),
     "images": ("extract_images.out", "features.artifacts.image_store:ImagesLayout"),

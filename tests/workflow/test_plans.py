@@ -106,6 +106,6 @@ def test_a_person_is_asked_before_weeks_of_work_and_no_starts_nothing(workspace)
     )
 
     assert answer.returncode == 1
-    assert "laptop" in answer.stdout
+    assert "docs/costs.md" in answer.stdout
     assert "[y/N]" in answer.stdout
     assert not [*work.folder.glob("results/**/*.parquet")]

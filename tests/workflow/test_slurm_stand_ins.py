@@ -228,8 +228,8 @@ def test_a_limit_that_cuts_the_loaders_cores_gets_a_warning(submit):
     [
         ("9-00:00:00", [], 3504, []),
         ("2-00:00:00", [], 2880, []),
-        ("1-06:00:00", [], 1800, ["longer partition: long"]),
-        ("1-00:00:00", [], None, ["long", "num_shards=3", "max_height_px", *ONE_DAY]),
+        ("1-06:00:00", [], 1800, ["num_shards"]),
+        ("1-00:00:00", [], None, ["num_shards", *ONE_DAY]),
         ("1-00:00:00", ["--set-resources", *ONE_DAY], 1440, ["runtime=3504"]),
     ],
 )

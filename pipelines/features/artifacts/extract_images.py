@@ -9,10 +9,9 @@ from collections import deque
 from collections.abc import Iterable, Iterator
 from functools import partial
 
-from pipelines.features.artifacts.image_store import ImageShardWriter
+from pipelines.features.artifacts.image_store import ImageShardWriter, to_codes
 from pipelines.features.flow import tvl1  # noqa: F401 - the fork server then loads numba once for all shards
 from pipelines.features.flow.edge_store import encode
-from pipelines.features.flow.export_flow import to_codes
 from pipelines.features.flow.extract_edges import checked_maps
 from pipelines.features.flow.methods import build_flow
 from pipelines.features.flow.reach import CheckedFlow

@@ -9,10 +9,12 @@ from typing import Annotated, ClassVar, NamedTuple
 
 import cv2
 import numpy as np
+from numpy.typing import NDArray
 
 from pipelines.io.arrays import IntArray
 from pipelines.io.hdf5 import fixed_length_text, read_text, write_checked
 from pipelines.settings.motion import ImagesConfig
+from pipelines.video.decoding import FlowArray
 from pipelines.video.ragged_store import (
     Packet,
     PacketWriter,
@@ -31,6 +33,13 @@ PREFIXES = {
     "float_flow": ("img", "flow"),
 }
 FLO_TAG = b"PIEH"  # A Middlebury .flo header is this tag, then width and height as int32.
+ZERO_CODE, NUM_STEPS = 128, 255  # The grey level of zero flow, and the steps between the bounds.
+
+
+def to_codes(flow: FlowArray, bound_px: float) -> NDArray[np.uint8]:
+    """Quantise flow of any shape from ``[-bound_px, bound_px]`` to 0..255, with zero at 128."""
+    steps = np.rint(np.asarray(flow, np.float64) * (NUM_STEPS / (2 * bound_px)))
+    return np.asarray(np.clip(ZERO_CODE + steps, 0, NUM_STEPS), dtype=np.uint8)
 
 
 class ImagesLayout(ShardLayout):
@@ -38,7 +47,8 @@ class ImagesLayout(ShardLayout):
 
     With flow, a video's files alternate: a frame, its rightward flow, its downward flow. The last
     frame has no flow. Float flow is one .flo or .npy file instead of those two images.
-    Grey levels are those of [flow images](#flow-images) and [edges](#edges).
+    In images, flow is (code - 128) * 2 * bound / 255 px. Motion maps have the grey levels of
+    [edges](#edges).
     """
 
     offsets: Annotated[np.int64, "videos + 1"]  # Index of each video's first file.

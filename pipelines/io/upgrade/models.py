@@ -90,10 +90,15 @@ def _complete_records(stamp: dict[str, str]) -> dict[str, str]:
     return {"track_use": "{}", "num_answers": "0", **lists} | stamp
 
 
+def _drop_variant_times(stamp: dict[str, str]) -> dict[str, str]:
+    variants = [[name, scores, weight] for name, scores, _, weight in json.loads(stamp["variants"])]
+    return stamp | {"variants": json.dumps(variants)}
+
+
 FOLDER_MIGRATIONS = (_complete_folder,)
 FIT_MIGRATIONS = (_complete_fit,)
 # Migrations of the metadata in a detector's tested.parquet.
-RECORDS_MIGRATIONS = (_complete_records,)
+RECORDS_MIGRATIONS = (_complete_records, _drop_variant_times)
 
 
 def frames_settings(decoding_settings: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -24,8 +24,8 @@ class _Row(NamedTuple):
 
     Each recording is scored by a model that was not trained on it, and its rows are contiguous. The
     file's stamp (metadata) also has these JSON entries: `track_use`, the track files and keypoints
-    that were used; `variants`, the scores and speed of the detectors with and without the video
-    network; `training_digests`, a hash of each training recording; `reviewed`, the recordings whose
+    that were used; `variants`, the scores of the detectors with and without the video network;
+    `training_digests`, a hash of each training recording; `reviewed`, the recordings whose
     annotations are corrected detections; `num_answers`, the number of answers to `motion ask`; and
     `records_format`, the version number of these entries.
     """
@@ -131,11 +131,10 @@ def read_validation(tested: Path) -> Validation:
 
 
 class Variant(NamedTuple):
-    """The scores and speed of a detector with, without, or with only the video network."""
+    """The scores of a detector with, without, or with only the video network."""
 
     name: str
     agreement: Agreement
-    minutes_per_hour: float  # CPU minutes of detection per hour of video.
     video_network_weight: float
 
 

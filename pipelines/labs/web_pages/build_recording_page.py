@@ -137,10 +137,7 @@ def network_summary(plain: Variant, combined: Variant, fast: Variant) -> str:
             f"The video network has a weight of {100 * combined.video_network_weight:.0f} %: "
             f"F1 by time is {after} % with it and {before} % without."
         )
-    return (
-        f"{verdict} The fast model's F1 by time is {alone} %. It takes {fast.minutes_per_hour:.1f} "
-        f"instead of {combined.minutes_per_hour:.1f} CPU minutes per hour of video."
-    )
+    return f"{verdict} The fast model's F1 by time is {alone} %."
 
 
 def _has_annotated_intervals(tested: Sequence[Tested], reviewed: Sequence[str]) -> bool:

@@ -17,7 +17,6 @@ from pipelines.papers.tables.counts import (
 )
 from pipelines.papers.tables.counts_store import TableCounts
 from pipelines.papers.tables.definition import RELATIVE_MEASURES, Printed, main_measure
-from pipelines.papers.tables.equal_rows import equal_rows
 from pipelines.papers.tables.run_remarks import run_remarks
 from pipelines.papers.tables.runs_store import measure
 from pipelines.papers.tables.scope import ONLY_PRINTED, qualify
@@ -87,10 +86,6 @@ def measure_lines(table: TableConfig, scored: TableCounts) -> list[publication.R
     lines = [
         _line(row, name, scored, remarks, table) for row in table.rows for name in row.measures
     ]
-    twins = equal_rows(table)
-    for line in lines:
-        if line["row"] in twins and line["status"] in ("measured", "smoke"):
-            line["reason"] = "; ".join(filter(None, [line["reason"], twins[line["row"]]]))
     return qualify([*lines, *map(_printed_line, table.others)], table.scope)
 
 

@@ -8,7 +8,6 @@ import shutil
 import sys
 import time
 import zipfile
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, contextmanager, nullcontext
@@ -150,8 +149,6 @@ class Run:
     num_micro_batches: int = 1  # Micro-batches per batch, see `pipelines.papers.training.fitting`.
     is_recomputed: bool = False  # Whether the task has activation checkpointing.
     grad_norm: float = math.nan  # L2 norm of the latest gradient, before clipping.
-    # Durations of the latest steps, with the wait for the next step's data.
-    step_seconds: deque[float] = field(default_factory=lambda: deque(maxlen=200))
 
     def __post_init__(self) -> None:
         # Small gradients underflow in float16 unless the loss is scaled up.
@@ -308,10 +305,10 @@ def train(
             wait([upcoming])
             waited_seconds = time.monotonic() - computed
             task.after_step()
-            run.step_seconds.append(time.monotonic() - started)
+            step_seconds = time.monotonic() - started
             run.step += 1
             run.add(values | {"learning_rate": rate})
-            measured = diagnostics.add(Step(run.step_seconds[-1], waited_seconds, run.grad_norm))
+            measured = diagnostics.add(Step(step_seconds, waited_seconds, run.grad_norm))
             if report_step:
                 report_step(run.step, {"loss": values["loss"], "learning_rate": rate} | measured)
 

@@ -9,7 +9,6 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from statistics import mean
 from typing import Any, ClassVar
 
 import msgspec
@@ -21,7 +20,6 @@ from pipelines.features.clips.clip_dataset import DrawStarts, LabelFunction
 from pipelines.features.clips.sampling import random_starts
 from pipelines.io import code_loading
 from pipelines.io.command import Output, log
-from pipelines.io.device_speeds import Speed, cpu_name, objective_of, write_speed
 from pipelines.io.errors import ConfigError
 from pipelines.io.former_outputs import FormerOutputs
 from pipelines.io.provenance import module_of
@@ -48,13 +46,10 @@ from pipelines.papers.training.history_remarks import failure
 from pipelines.papers.training.history_store import write_history
 from pipelines.papers.training.live_curves import TENSORBOARD, LiveCurves
 from pipelines.papers.training.optimizer import build_optimizer, in_steps, shares_by_depth
-from pipelines.papers.training.tasks import Classification, Task
+from pipelines.papers.training.tasks import Task
 from pipelines.papers.training.training_data import Sample, Samples, data_digest
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import KEPT_FOLDER, KEPT_NOTE, RecipeConfig, ValidationConfig
-
-# Don't record the speed of batches below this size: it would mostly measure Python's overhead.
-MIN_TIMED_MEGAPIXELS = 4
 
 
 def prepare(seed: int, device_name: str | None = None) -> torch.device:
@@ -183,7 +178,6 @@ def _train(
             recompute_statistics(run, training.batches, training.precise_bn_batches, device())
         if distributed.rank() == 0:
             _publish(run, args, training, identity)
-            _record_speed(run, args, training.clips)
 
 
 def train_on_clips(
@@ -305,24 +299,3 @@ def _save(
     )
     has_adapters = any(isinstance(layer, Adapter) for layer in model.modules())
     save_model(path, meta, merged(state) if has_adapters else state, identity)
-
-
-def _record_speed(run: Run, args: TrainingArguments, clips: ClipConfig) -> None:
-    """Store the throughput of a pretraining, or of a classifier without frozen parts."""
-    recipe, objective = run.recipe, objective_of(msgspec.to_builtins(args.recipe))
-    # Time only the later half of the steps: early ones include warm-up and use preloaded batches.
-    seconds = [*run.step_seconds][(len(run.step_seconds) + 1) // 2 :]
-    num_pixels = (
-        recipe.videos_per_step * recipe.clips_per_video * clips.num_frames * clips.crop_px**2
-    )
-    is_whole = all(weight.requires_grad for weight in run.task.parameters())
-    is_typical = is_whole and isinstance(run.task, Classification)
-    if not (objective or is_typical) or not seconds or num_pixels / 1e6 < MIN_TIMED_MEGAPIXELS:
-        return
-    is_gpu = device().type == "cuda"
-    num_devices = distributed.num_processes() * (1 if is_gpu else torch.get_num_threads())
-    name = torch.cuda.get_device_name(device()) if is_gpu else cpu_name()
-    # Use the mean: waits for data come in bursts, which the median would miss.
-    mp_per_hour = num_pixels / 1e6 * 3600 / mean(seconds) / num_devices
-    command, backbone = module_of(args), args.backbone
-    write_speed(Speed(name, is_gpu, command, backbone, recipe.precision, mp_per_hour, objective))

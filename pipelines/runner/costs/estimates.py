@@ -70,13 +70,10 @@ def _estimate(
 
 
 def estimate_from_samples(
-    jobs: Iterable[Jobs],
-    samples: Mapping[str, Sequence[TypicalVideo]],
-    measured: Measured | None = None,
+    jobs: Iterable[Jobs], samples: Mapping[str, Sequence[TypicalVideo]]
 ) -> pd.DataFrame:
     """Return the table of `estimate`, extrapolated from a few sample videos of each dataset."""
-    measured = measured or measured_throughputs()
-    table = _estimate(jobs, lambda part: part.like(samples[part.dataset]), measured)
+    table = _estimate(jobs, lambda part: part.like(samples[part.dataset]), measured_throughputs())
     return table.astype(dict.fromkeys(SUMS, float))
 
 

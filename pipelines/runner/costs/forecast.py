@@ -13,7 +13,6 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from pipelines.io.device_speeds import objective_of
 from pipelines.io.errors import PipelineError, listed
 from pipelines.labs.features.step_settings import STEP_SECONDS
 from pipelines.runner.costs.device_memory import describe_memory, known_budget_gb, memory_needs
@@ -26,19 +25,16 @@ from pipelines.runner.costs.estimates import (
     estimate_from_samples,
     measured_throughputs,
 )
-from pipelines.runner.costs.hardware import Throughputs, flow_slowness, local_throughputs, slowness
+from pipelines.runner.costs.hardware import flow_slowness, slowness
 from pipelines.runner.costs.job_time import JobTime, describe_data_wait
 from pipelines.runner.costs.planned_work import WORK, job_groups
 from pipelines.runner.costs.schedule import Demand, Resources, makespan
-from pipelines.runner.costs.smaller_storage import smaller_storage
-from pipelines.runner.costs.smaller_videos import describe_large_videos
 from pipelines.runner.costs.work import (
     OTHER_VIDEO,
     TYPICAL_VIDEOS,
     Clustering,
     Jobs,
     Preprocessing,
-    Training,
     TypicalVideo,
 )
 from pipelines.runner.plan.datasets import STUDENT_SUBSETS
@@ -52,7 +48,6 @@ from pipelines.video.segments import frames_of
 
 # Warn if a run is estimated to take longer than this.
 LONG_SECONDS = 7 * 86_400
-SMALL_PRESET, FEW_CLASSES = "laptop", 9
 # Number of videos per dataset whose headers are read for the estimate.
 NUM_SAMPLED = 16
 # Large datasets of mixed resolutions get a larger sample, since their few largest videos dominate.
@@ -87,7 +82,6 @@ class Forecast(NamedTuple):
     hardware: str
     total: Total  # Compute hours and disk space if a GPU were used.
     free_gb: float
-    gpu: str = REFERENCE_GPU  # The GPU that `total` is for.
     remarks: Sequence[str] = ()  # Further lines to print, such as the GPU memory needed.
     # A recommended workflow profile, or "". For a run that is too large, it is part of `advice`.
     profile: str = ""
@@ -112,6 +106,12 @@ class Forecast(NamedTuple):
             return "The disk is too small for this run."
         return "This machine needs more than a week." if self.seconds > LONG_SECONDS else ""
 
+    @property
+    def advice(self) -> str:
+        """Return advice on a run that is too large."""
+        manual = "For smaller presets, fewer classes and lossy codecs, see docs/costs.md."
+        return f"{self.profile}\n{manual}".lstrip()
+
 
 def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forecast:
     """Estimate a run from the settings of its jobs and a sample of its videos."""
@@ -120,8 +120,7 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
     groups = job_groups(plan, jobs)
     summaries = [summary for summary, _ in groups]
     samples = {name: sample_videos(plan, name) for name in datasets_of(summaries)}
-    throughputs = local_throughputs()
-    table = estimate_from_samples(summaries, samples, throughputs.values)
+    table = estimate_from_samples(summaries, samples)
     seconds = {job: seconds_by_video(plan, job) * slowness() for job in jobs}
     unmeasured = _without_cost_model(jobs)
     times: dict[tuple[Job, bool, bool], JobTime] = {}
@@ -134,8 +133,6 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
         loading_hours = np.nan_to_num(line["loading_hours"]) * slowness()
         for job in members:
             job_hours = hours / len(members), loading_hours / len(members)
-            if speed := _pretraining_speed(job, summary, throughputs, is_on_gpu):
-                job_hours = _sampled_mp(summary, line["amount"]) / len(members) / speed, 0.0
             threads = min(jobs[job].needs.cores, num_cores)
             # Data loading overlaps with training (of both MoDist networks), but not with K-means.
             key = job, is_on_gpu, isinstance(summary.work, Clustering)
@@ -148,14 +145,12 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
         makespan(jobs, {job: with_start(seconds[job]) for job in jobs}, limits),
         _mean_by_rule(seconds, unmeasured),
         sorted(unmeasured),
-        _describe_hardware(num_cores, num_gpus, throughputs.gpu, table),
+        _describe_hardware(num_cores, num_gpus, table),
         total._replace(disk_gb=total.disk_gb + generated_gb),
         shutil.disk_usage(results if results.exists() else ".").free / 1e9,
-        throughputs.gpu,
         [
-            *_remarks(plan, jobs, throughputs),
+            *_describe_memory(plan, jobs),
             *describe_data_wait(times.values(), compute, num_cores // max(1, num_gpus)),
-            *describe_large_videos(summaries, samples, total),
         ],
         suitable_profile(plan, jobs, num_gpus),
     )
@@ -202,40 +197,19 @@ def _mean_by_rule(seconds: Mapping[Job, float], unmeasured: Collection[str]) -> 
     return {rule: mean(values) for rule, values in by_rule.items() if rule not in unmeasured}
 
 
-def _describe_hardware(num_cores: int, num_gpus: int, gpu: str, table: pd.DataFrame) -> str:
+def _describe_hardware(num_cores: int, num_gpus: int, table: pd.DataFrame) -> str:
     cores = "1 core" if num_cores == 1 else f"{num_cores} cores"
     if table["gpu_hours"].isna().all():
         return cores
     gpus = "1 GPU" if num_gpus == 1 else f"{num_gpus} GPUs"
-    return f"{cores}, {gpus}, timed as {gpu}" if num_gpus else f"{cores}, no GPU"
+    return f"{cores}, {gpus}, timed as {REFERENCE_GPU}" if num_gpus else f"{cores}, no GPU"
 
 
-def _pretraining_speed(job: Job, group: Jobs, throughputs: Throughputs, is_on_gpu: bool) -> float:
-    """Return the MP per hour of similar earlier pretrainings on this machine; 0 if none ran."""
-    if not isinstance(group.work, Training):
-        return 0.0
-    recipe, backbone = job.stage.settings["recipe"], job.stage.settings["backbone"]
-    key = objective_of(recipe), backbone, recipe["precision"], is_on_gpu
-    return throughputs.pretraining.get(key, 0.0)
-
-
-def _sampled_mp(group: Jobs, trained_mp: float) -> float:
-    """Convert megapixels (MP) trained on to MP sampled, the unit of locally measured speeds.
-
-    Return 0 for MoDist's motion network (`num_jobs` is 0), which the measured speed includes.
-    """
-    assert isinstance(group.work, Training)
-    num_sampled = group.work.recipe.clips_per_video if group.num_jobs else 0
-    return trained_mp * num_sampled / (group.work.clips_per_video or num_sampled or 1)
-
-
-def _remarks(plan: Plan, jobs: Collection[Job], throughputs: Throughputs) -> Iterator[str]:
+def _describe_memory(plan: Plan, jobs: Collection[Job]) -> Iterator[str]:
     if not (needs := memory_needs(plan, jobs)):
         return
     if memory := describe_memory(needs, known_budget_gb(plan.settings.compute, is_local=True)):
         yield memory
-        if throughputs.measured_on:
-            yield f"Training speeds were measured here, on {listed(throughputs.measured_on)}."
 
 
 def _generated_gb(plan: Plan, job: Job) -> float:
@@ -315,30 +289,6 @@ def seconds_by_video(plan: Plan, job: Job) -> float:
     return num_videos * (per_video + per_second * length)
 
 
-def advice(plan: Plan, jobs: Collection[Job], estimate: Forecast) -> str:
-    """Return advice on an oversized run: cheaper settings first, then a smaller experiment."""
-    text = f"{estimate.profile}\n" if estimate.profile else ""
-    if estimate.total.disk_gb > estimate.free_gb:
-        text += smaller_storage(plan, jobs, estimate.free_gb, sample_videos)
-    return text + smaller_run(plan, jobs)
-
-
-def smaller_run(plan: Plan, jobs: Collection[Job]) -> str:
-    if any(job.name == "export_network" for job in jobs):
-        return "`motion pretrain --preset cpu_pretraining` needs no GPU, and is the smallest."
-    targets = sorted({job.wildcards.get("target", "") for job in jobs} & {*plan.settings.targets})
-    if not targets:
-        return f"The preset {SMALL_PRESET} is much smaller than the papers'."
-    target, dataset, lines = targets[0], plan.dataset(targets[0]), []
-    if plan.preset(target) != SMALL_PRESET or plan.datasets.in_target(target) != [dataset]:
-        lines.append(f"targets: {{{target}: {{preset: {SMALL_PRESET}, source: [{dataset}]}}}}")
-    if len({video.label for video in plan.datasets.videos(dataset).videos} - {None}) > FEW_CLASSES:
-        lines.append(f"datasets: {{{dataset}: {{classes: {FEW_CLASSES}}}}}")
-    if not lines:
-        return "Fewer seeds, splits or methods make the run smaller."
-    return "\n  ".join(["For a smaller run, write in config.yaml:", *lines])
-
-
 def dry_run_lines(
     plan: Plan, jobs: Collection[Job], predict: Callable[[], Forecast]
 ) -> Iterator[str]:
@@ -350,9 +300,9 @@ def dry_run_lines(
         if estimate.unmeasured:
             yield f"The time of {', '.join(estimate.unmeasured)} is unknown here and not counted."
         if estimate.total.gpu_hours:
-            yield f"With an {estimate.gpu}: {estimate.total.times()}."
+            yield f"With an {REFERENCE_GPU}: {estimate.total.times()}."
         if estimate.excess:
-            yield f"{estimate.excess} {advice(plan, jobs, estimate)}"
+            yield f"{estimate.excess} {estimate.advice}"
         targets = {job.wildcards["target"] for job in tables if job.wildcards["table"] == "table5"}
         if details := {f"results/{target}_plan.csv" for target in targets}:
             yield f"For details of Table 5, make {listed(sorted(details))}."

@@ -2,18 +2,12 @@
 
 import functools
 import timeit
-from collections import defaultdict
-from collections.abc import Iterable, Mapping
-from statistics import median
-from typing import NamedTuple
 
 import numpy as np
 from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
-from pipelines.io.device_speeds import Speed, cpu_name, read_speeds
-from pipelines.io.gpu_slots import local_gpu, visible_gpus
-from pipelines.runner.costs.estimates import REFERENCE_GPU, Measured, measured_throughputs, speed_of
-from pipelines.runner.costs.work import training_work
+from pipelines.io.gpu_slots import visible_gpus
+from pipelines.runner.costs.estimates import measured_throughputs
 from pipelines.settings.sections import Section
 
 
@@ -67,54 +61,3 @@ def flow_slowness() -> float:
     seconds = min(timeit.repeat(flow, number=1, repeat=10))
     cv2.setNumThreads(num_threads)
     return measured_throughputs()["farneback", "", "cpu"] * seconds / 3600 / (image.size / 1e6)
-
-
-class Throughputs(NamedTuple):
-    values: Measured
-    gpu: str  # The GPU that `values` apply to.
-    measured_on: tuple[str, ...]  # Devices that earlier jobs in this folder were timed on.
-    # MP per hour of whole pretraining jobs, by (objective, backbone, precision, is on a GPU).
-    pretraining: Mapping[tuple[str, str, str, bool], float]
-
-
-def local_throughputs() -> Throughputs:
-    """Return the reference throughputs, updated with this project's measured training speeds."""
-    reference, (gpu, speeds) = measured_throughputs(), _read_local_speeds()
-    pretraining = {
-        (speed.objective, speed.backbone, speed.precision, speed.is_gpu): speed.mp_per_hour
-        for speed in speeds
-        if speed.objective
-    }
-    measured = _median_throughputs(speed for speed in speeds if not speed.objective)
-    values, gpu_ratios = dict(reference), []
-    for (work, backbone, device), value in measured.items():
-        expected = speed_of(reference, work, backbone, device)
-        if expected and device == "gpu":
-            gpu_ratios.append(value / expected)
-        elif expected and (forward := speed_of(reference, "evaluate", backbone, device)):
-            values["evaluate", backbone, device] = forward * value / expected
-    if gpu_ratios:
-        values |= {key: reference[key] * median(gpu_ratios) for key in values if key[2] == "gpu"}
-    devices = sorted({speed.device for speed in speeds})
-    name = gpu if gpu_ratios else REFERENCE_GPU
-    return Throughputs(values | measured, name, (*devices,), pretraining)
-
-
-def _read_local_speeds() -> tuple[str, list[Speed]]:
-    """Return the local GPU's name, and the training speeds measured on that GPU or this CPU.
-
-    On a machine without a GPU, such as a login node, use the GPU of the latest training.
-    """
-    speeds = read_speeds()
-    latest = next((speed.device for speed in reversed(speeds) if speed.is_gpu), "")
-    gpu = local.name if latest and (local := local_gpu()) else latest
-    return gpu, [speed for speed in speeds if speed.device in (gpu, cpu_name())]
-
-
-def _median_throughputs(speeds: Iterable[Speed]) -> dict[tuple[str, str, str], float]:
-    samples = defaultdict(list)
-    for speed in speeds:
-        key = training_work(speed.precision), speed.backbone, "gpu" if speed.is_gpu else "cpu"
-        # Rescale to the reference CPU, since the forecast later multiplies times by `slowness`.
-        samples[key].append(speed.mp_per_hour * (1 if speed.is_gpu else slowness()))
-    return {key: median(values) for key, values in samples.items()}

@@ -5,9 +5,8 @@ import functools
 import numpy as np
 import pandas as pd
 
-from pipelines.runner.costs.estimates import Measured, datasets_of, estimate_from_samples
+from pipelines.runner.costs.estimates import datasets_of, estimate_from_samples
 from pipelines.runner.costs.forecast import sample_videos, seconds_by_video
-from pipelines.runner.costs.hardware import local_throughputs
 from pipelines.runner.costs.job_time import JobTime
 from pipelines.runner.costs.planned_work import WORK, job_groups
 from pipelines.runner.costs.work import Clustering, Jobs
@@ -16,7 +15,7 @@ from pipelines.runner.plan.plan import Plan
 
 
 def job_minutes(plan: Plan, job: Job, num_cores: int, has_gpu: bool) -> float:
-    """Return a job's minutes on the reference CPU and the last measured GPU; 0 if unknown."""
+    """Return a job's minutes on the reference CPU and GPU; 0 if unknown."""
     if job.name not in WORK:
         return seconds_by_video(plan, job) / 60
     ((group, _), *_) = job_groups(plan, [job])
@@ -30,12 +29,7 @@ def job_minutes(plan: Plan, job: Job, num_cores: int, has_gpu: bool) -> float:
 @functools.cache  # The jobs for all shards of a dataset get the same time estimate.
 def _job_time(plan: Plan, group: Jobs, num_cores: int, has_gpu: bool) -> JobTime:
     samples = {name: sample_videos(plan, name) for name in datasets_of([group])}
-    (line,) = estimate_from_samples([group], samples, _throughputs(plan)).to_dict("records")
+    (line,) = estimate_from_samples([group], samples).to_dict("records")
     is_on_gpu = has_gpu and pd.notna(line["gpu_hours"])
     hours = line["gpu_hours" if is_on_gpu else "cpu_hours"], line["loading_hours"]
     return JobTime(num_cores, is_on_gpu, *np.nan_to_num(hours).tolist())
-
-
-@functools.cache  # Cached per plan, so that all jobs of a run use the same throughputs.
-def _throughputs(_: Plan) -> Measured:
-    return local_throughputs().values

@@ -38,11 +38,6 @@ def extract_flow(plan: Plan, preset: str) -> Stage:
     return with_codec(plan, preset, Stage(settings, "extract_flow", **made_from))
 
 
-@addressed("results/motion/images")
-def export_flow(plan: Plan, preset: str) -> Stage:
-    return Stage(plan.sections(preset, "motion.export"), flow=extract_flow(plan, preset))
-
-
 @addressed("results/motion/edges")
 def extract_edges(plan: Plan, preset: str) -> Stage:
     """Compute motion maps: from the videos if `size` is set, otherwise from stored frames."""

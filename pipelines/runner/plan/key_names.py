@@ -11,7 +11,7 @@ from pipelines.settings.sections import canonical
 # The preset's section that contains each section of a job's settings. For example, a job's `flow`
 # is the preset's `motion.flow`.
 _PARENTS = {
-    "motion": ("flow", "raft", "edges", "export", "images"),
+    "motion": ("flow", "raft", "edges", "images"),
     "motion.flow": ("tvl1",),
     "frames": ("target_fps", "max_frames"),
     "trajectories": ("max_height_px", "people", "tracks"),

@@ -5,6 +5,7 @@ import cv2
 import numpy as np
 import pytest
 
+from pipelines.features.artifacts.image_store import to_codes
 from pipelines.features.artifacts.readers import open_files
 from pipelines.runner.installation import imported_packages
 from pipelines.video.probed_files import read_problems
@@ -63,3 +64,15 @@ def test_only_raft_needs_torch():
     commands = "artifacts.extract_images", "artifacts.index_artifact", "flow.extract_edges"
 
     assert "torch" not in imported_packages(f"pipelines.{name}" for name in commands)
+
+
+@pytest.mark.parametrize(
+    ("px", "code"),
+    # 255 codes span 40 px: one is 0.157 px, -20 px is 0.5 below code 1 and goes to the even 0.
+    [
+        *((0, 128), (-0.0, 128), (0.07, 128), (0.08, 129), (-0.08, 127), (10, 192), (-10, 64)),
+        *((20, 255), (-20, 0), (999, 255), (-999, 0)),
+    ],
+)
+def test_codes_are_those_of_the_formula(px, code):
+    assert to_codes(np.array([px], np.float32), 20.0) == code

@@ -119,6 +119,15 @@ def test_newer_results_are_refused(tmp_path):
         read_reviewed(tmp_path / "tested.parquet")
 
 
+def test_a_variant_of_a_detector_loses_only_its_time():
+    stamp = {"variants": '[["fast", {"f1": 0.5}, 2.4, 0.25]]', "reviewed": "[]"}
+
+    migrated = models.RECORDS_MIGRATIONS[1](stamp)
+
+    assert json.loads(migrated.pop("variants")) == [["fast", {"f1": 0.5}, 0.25]]
+    assert migrated == {"reviewed": "[]"}
+
+
 def test_other_fields_need_a_new_format(tmp_path, classifier):
     """If this fails, append a migration, and record the new format here."""
     structs = (ModelConfig, *get_args(MemberConfig), StepSettings)
@@ -127,7 +136,7 @@ def test_other_fields_need_a_new_format(tmp_path, classifier):
     fields |= {"motion": classifier.arrays(), "detector": DETECTOR.arrays(), "records": records}
 
     assert write_folder(tmp_path, {})["format"] == len(models.FIT_MIGRATIONS) == 1
-    assert records["records_format"] == "1"
+    assert records["records_format"] == "2"
     assert {name: " ".join(sorted(names)) for name, names in fields.items()} == {
         "ModelConfig": "classes clip_seconds least_familiarity members min_side_px power "
         "training_date training_digests weights_sha256",

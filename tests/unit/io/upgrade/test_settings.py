@@ -139,3 +139,9 @@ def test_the_fields_change_only_with_the_format():
         *("presets.motion.flow.source", "presets.motion.edges.flow"),
         *("presets.trajectories.max_height_px", "limits.max_skipped_fraction"),
     }
+
+
+def test_the_settings_of_the_removed_export_of_flow_are_dropped():
+    Path("config.yaml").write_text("presets: {paper: {motion: {export: {format: png}, flow: {}}}}")
+
+    assert default_layers() == [{"presets": {"paper": {"motion": {"flow": {}}}}}]

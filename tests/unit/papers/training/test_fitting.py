@@ -1,14 +1,11 @@
-from types import SimpleNamespace
-
 import pytest
 import torch
 
 from pipelines.io import memory_budget
-from pipelines.io.device_speeds import read_speeds
 from pipelines.io.errors import ConfigError
 from pipelines.models.heads import build_classifier
 from pipelines.models.weights import load_stored_model
-from pipelines.papers.training import distill_motion, engine, train_teacher, trainer
+from pipelines.papers.training import distill_motion, train_teacher, trainer
 from pipelines.papers.training.fitting import Fit, choose_fit, step_bytes
 from pipelines.papers.training.history_store import read_history
 from pipelines.papers.training.tasks import Classification
@@ -87,33 +84,3 @@ def test_a_distillation_is_estimated_with_its_teacher(teacher, tiny_dataset, tmp
 
     with pytest.raises(ConfigError, match=memory_budget.KEY):
         run_command(distill_motion, **files, **settings)
-
-
-def test_only_large_batches_record_their_speed(teacher, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    teacher("small")
-    assert read_speeds() == []
-    monkeypatch.setattr(trainer, "MIN_TIMED_MEGAPIXELS", 0)
-
-    teacher("large")
-
-    assert [(speed.backbone, speed.is_gpu) for speed in read_speeds()] == [("r2plus1d-tiny", False)]
-
-
-def test_the_recorded_speed_includes_the_wait_for_data(teacher, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(trainer, "MIN_TIMED_MEGAPIXELS", 0)
-    # The engine's clock advances only while it waits for the next batch, by one hour.
-    clock, wait = SimpleNamespace(seconds=0), engine.wait
-
-    def wait_an_hour(futures):
-        wait(futures)
-        clock.seconds += 3600
-
-    monkeypatch.setattr(engine, "wait", wait_an_hour)
-    monkeypatch.setattr(engine, "time", SimpleNamespace(monotonic=lambda: clock.seconds))
-
-    teacher("waiting")
-
-    (speed,) = read_speeds()
-    assert speed.mp_per_hour < 0.1

@@ -6,7 +6,6 @@ import numpy as np
 import pytest
 
 from pipelines.io import gpu_slots
-from pipelines.io.device_speeds import Speed, cpu_name, write_speed
 from pipelines.runner.costs import hardware, loader_memory
 from pipelines.runner.costs.forecast import forecast, sample_videos, suitable_profile
 from pipelines.runner.costs.job_forecast import job_minutes
@@ -128,30 +127,8 @@ def rtx_3090(monkeypatch):
     monkeypatch.setattr(gpu_slots.subprocess, "check_output", lambda *_, **__: printed)
 
 
-def test_the_speed_and_memory_of_this_gpu_are_used(training, rtx_3090):
-    before = training("backbones.appearance=slow-r50", "cuda")
-    for name, share in (("NVIDIA GeForce RTX 3090", 0.25), ("another GPU", 0.5)):
-        write_speed(Speed(name, True, "self_train", "r2plus1d-18", "float32", share * 150_100))
-
-    after = training("backbones.appearance=slow-r50", "cuda")
-
-    assert after.total.gpu_hours == pytest.approx(4 * before.total.gpu_hours, rel=0.02)
-    assert "RTX 3090" in after.hardware
-    assert "25.8 GB" in str(after)
-
-
-def test_a_login_node_forecasts_the_gpu_of_the_last_training(training):
-    write_speed(Speed("NVIDIA A30", True, "self_train", "r2plus1d-18", "bfloat16", 50_000))
-
-    assert training(LARGE).gpu == "NVIDIA A30"
-
-
-def test_the_speed_of_this_processor_is_used(training, monkeypatch):
-    monkeypatch.setattr(hardware, "slowness", lambda: 1.0)
-    write_speed(Speed(cpu_name(), False, "self_train", "r2plus1d-18", "float32", 100.0))
-    megapixels = 2000 * 16 * 8 * 56**2 / 1e6
-
-    assert training(LARGE).seconds == pytest.approx(3600 * megapixels / 100, rel=0.02)
+def test_the_memory_of_the_smallest_gpu_is_used(training, rtx_3090):
+    assert "25.8 GB" in str(training("backbones.appearance=slow-r50", "cuda"))
 
 
 @pytest.mark.slow
@@ -163,19 +140,6 @@ def test_frozen_stages_have_no_backward_pass(training):
 
     # PyTorch counts 45 % of the operations in such a step.
     assert frozen["finetune"] / whole["finetune"] == pytest.approx(0.45, abs=0.02)
-
-
-def test_a_measured_pretraining_takes_the_time_of_its_whole_job(make_plan):
-    plan, source = make_plan(compute={"device": "cuda"}), "demo.split1"
-    job = job_at(plan, "pretrain", pretrain(plan, "demo", "modist", source, 0), source=source)
-    recipe, backbone = job.stage.settings["recipe"], job.stage.settings["backbone"]
-    write_speed(Speed("A30", True, "", backbone, "float32", 50.0, "modist rgb edges"))
-
-    estimate = forecast(plan, {job: Demand(Resources(1, 1), 2880, [])}, Resources(2, 1))
-
-    num_clips = recipe["schedule"]["length"] * recipe["batch_size"] * recipe["clips_per_video"]
-    megapixels = num_clips * recipe["clips"]["num_frames"] * recipe["clips"]["crop_px"] ** 2 / 1e6
-    assert estimate.seconds == pytest.approx(3600 * megapixels / 50, rel=0.02)
 
 
 def test_reclustering_runs_on_the_gpu_of_its_training(make_plan):
@@ -310,17 +274,6 @@ def test_only_stored_trajectories_need_disk_space(on_videos):
     assert large.disk_gb == pytest.approx(4 * small.disk_gb, rel=0.01)
     assert small.disk_gb > 1
     assert on_videos(encode_fisher, 256, 340, "demo.split1").total.disk_gb == 0
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("height", "changes", "is_named"),
-    [(720, "", True), (256, "", False), (720, "trajectories.max_height_px=240", False)],
-)
-def test_large_videos_get_advice_on_their_trajectories(on_videos, height, changes, is_named):
-    estimate = on_videos(encode_fisher, height, 16 * height // 9, "demo.split1", changes=changes)
-
-    assert ("trajectories.max_height_px" in str(estimate)) == is_named
 
 
 @pytest.mark.slow

@@ -3,9 +3,10 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.runner.plan.flow import export_flow, extract_edges, extract_flow
+from pipelines.runner.plan.flow import extract_edges, extract_flow
 from pipelines.runner.plan.storage import codec_of
 from pipelines.runner.plan.tables import build_table
+from pipelines.runner.plan.training import train_teacher
 from pipelines.runner.plan.video import decode_frames, frame_codec
 
 LOSSLESS, H264 = {"motion": "lossless"}, {"frames": "h264"}
@@ -14,6 +15,10 @@ flow_and_maps = pytest.mark.parametrize("extract", [extract_flow, extract_edges]
 
 def codec(plan, function, preset):
     return codec_of(plan.stages[function(plan, preset)])
+
+
+def flow_teacher(plan, preset):
+    return train_teacher(plan, preset, "demo.split1", "flow", 0)
 
 
 def finish(plan, function, preset):
@@ -81,15 +86,15 @@ def test_a_row_says_if_its_flow_has_stretched_the_frames(make_plan):
 
 
 def test_results_of_deleted_flow_are_kept(make_plan):
-    address = finish(make_plan(storage=LOSSLESS), export_flow, "paper")
+    address = finish(make_plan(storage=LOSSLESS), flow_teacher, "paper")
 
-    assert export_flow(make_plan(), "paper") == address
+    assert flow_teacher(make_plan(), "paper") == address
 
 
 def test_neither_the_demo_nor_a_declined_run_decides(make_plan):
     plan = make_plan(storage=LOSSLESS)
     finish(plan, extract_flow, "demo")
-    plan.stages.save(export_flow(plan, "paper"))
+    plan.stages.save(flow_teacher(plan, "paper"))
 
     assert codec(make_plan(), extract_flow, "paper") == "jpeg"
 

@@ -5,13 +5,14 @@ SHELL := bash
 .DELETE_ON_ERROR:
 .DEFAULT_GOAL := help
 
-PYTHON ?= python3
+PYTHON_VERSION := $(shell cat .python-version)
 # TORCH=cpu installs PyTorch without CUDA. It is not detected, since a cluster's login node has no GPU.
 # Other values from the environment are ignored, since people export PyTorch's version by that name.
 TORCH := $(filter cpu,$(TORCH))
 BIN := .venv/bin
 UV := $(BIN)/uv
-BIOME := npx --yes @biomejs/biome@2.6.12
+PINNED_UV := $(shell grep '^uv==' envs/requirements.txt)
+BIOME := npx --yes @biomejs/biome@2.6.13
 MKDOCS := NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs
 
 PYTEST := $(BIN)/python -m pytest -n 2 --dist=loadfile --no-loadscope-reorder --durations=20 --force-short-summary
@@ -39,18 +40,32 @@ endif
 # A build that the user chose has a local version, such as 2.11.0+cu126 (docs/gpu.md). `uv pip sync`
 # would replace it, and delete libraries that the packages for CUDA 12 and 13 both own.
 OTHER_TORCH := $(wildcard .venv/lib/*/site-packages/torch-*+*.dist-info)
+OTHER_TORCH_NAME := $(basename $(notdir $(OTHER_TORCH)))
+
+IS_CURRENT := [ -x $(BIN)/python ] && [ -d .venv/lib/python$(PYTHON_VERSION) ]
+# Any python3 can install uv, which then finds or downloads our version. It runs outside the clone,
+# where pyenv would refuse to start a Python that differs from .python-version.
+CREATE_VENV := tools=$$(mktemp -d) && trap 'rm -rf "$$tools"' EXIT && \
+	(cd "$$tools" && python3 -m venv . && bin/python -m pip install --quiet $(PINNED_UV)) && \
+	"$$tools/bin/uv" venv --quiet --clear --python $(PYTHON_VERSION) .venv
 
 # An interrupted setup leaves .installing behind, so the next one starts from scratch, unless that
 # would lose such a build.
-.venv/.complete: envs/requirements.txt pyproject.toml
-	@$(PYTHON) -c 'import sys; v = sys.version_info; ok = (3, 11) <= v[:2] <= (3, 14); ok or sys.exit(f"Python 3.11 to 3.14 is needed, {sys.executable} is {v[0]}.{v[1]}; choose another: make PYTHON=python3.12 $(MAKECMDGOALS)")'
-	@if [[ -e .venv/.installing && -z "$(OTHER_TORCH)" ]] || ! [ -x $(BIN)/python ]; then $(PYTHON) -m venv --clear .venv; fi
+.venv/.complete: envs/requirements.txt pyproject.toml .python-version
+	@if [ -n "$(OTHER_TORCH)" ] && ! { $(IS_CURRENT); }; then \
+		echo 'This project needs a new .venv with Python $(PYTHON_VERSION), which would lose your $(OTHER_TORCH_NAME).'; \
+		echo 'Delete .venv, and repeat the command. For the CPU build, add TORCH=cpu; for another, see docs/gpu.md.'; \
+		exit 1; \
+	fi >&2
+	@if [[ -e .venv/.installing && -z "$(OTHER_TORCH)" ]] || ! { $(IS_CURRENT); }; then \
+		echo 'Creating .venv with Python $(PYTHON_VERSION)' && $(CREATE_VENV); \
+	fi
 	@rm -f $@ && touch .venv/.installing
 	@[ -x $(BIN)/pip ] || $(BIN)/python -m ensurepip --upgrade --default-pip
-	$(BIN)/python -m pip install --quiet "$$(grep '^uv==' envs/requirements.txt)"
+	$(BIN)/python -m pip install --quiet $(PINNED_UV)
 	@echo 'Installing into .venv$(if $(OTHER_TORCH),,: $(if $(TORCH),3,8) GB)'
 	@if [ -d "$(OTHER_TORCH)" ]; then \
-		echo 'Keeping $(basename $(notdir $(OTHER_TORCH))). For the pinned PyTorch, delete .venv.'; \
+		echo 'Keeping $(OTHER_TORCH_NAME). For the pinned PyTorch, delete .venv.'; \
 	elif [ -n "$(TORCH)" ]; then \
 		grep -E '^(torch|torchvision)==' envs/requirements.txt | \
 		$(UV) pip install --python $(BIN)/python --torch-backend=cpu --no-deps -r -; \
@@ -123,6 +138,6 @@ bench: setup ## every benchmark, to results/benchmarks.csv
 	$(BIN)/python -m tests.benchmarks.run
 
 pins: setup ## regenerate envs/requirements.txt from pyproject.toml
-	$(UV) pip compile --universal --no-header --no-emit-index-url --no-annotate \
-		--override envs/overrides.txt --python-version 3.11 \
+	$(UV) pip compile --upgrade --universal --no-header --no-emit-index-url --no-annotate \
+		--override envs/overrides.txt --python-version $(PYTHON_VERSION) \
 		--extra train --group dev pyproject.toml -o envs/requirements.txt

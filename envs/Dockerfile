@@ -5,7 +5,7 @@
 #   in-motion motion --cores all results/mine.html --configfile mine.yaml
 #   in-motion --entrypoint motion motion predict results/mine_model clips/
 # Add --gpus all to use GPUs. Apptainer builds from the same image.
-FROM python:3.11-slim
+FROM python:3.14-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends make \
     && rm -rf /var/lib/apt/lists/*

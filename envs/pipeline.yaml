@@ -4,5 +4,5 @@
 channels:
   - conda-forge
 dependencies:
-  - python >=3.11,<3.15
+  - python 3.14.*
   - uv

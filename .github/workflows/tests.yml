@@ -32,7 +32,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: make ${{ matrix.target }}
 
   # The latest versions that pyproject.toml allows, as users get them, instead of the pins.
@@ -49,7 +52,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
-      - run: python -m pip install --prefer-binary . pytest pytest-timeout hypothesis
+          python-version-file: .python-version
+      - run: python -m pip install uv
+      - run: uv pip install --system . pytest pytest-timeout hypothesis
       - run: motion --help
       - run: python -m pytest -m portable

@@ -6,7 +6,7 @@ import subprocess
 import tarfile
 import zipfile
 import zlib
-from pathlib import Path, PureWindowsPath
+from pathlib import Path
 
 from pipelines.io.errors import PipelineError
 
@@ -72,16 +72,8 @@ def _unpack_tar(archive: Path, folder: Path) -> None:
     # Compression is detected by content: one of Kinetics' .tar.gz files is uncompressed.
     with tarfile.open(archive) as opened:
         for member in opened:
-            # Python has no extraction filters before 3.11.4. PureWindowsPath recognises both
-            # separators and drive letters.
-            relative = PureWindowsPath(member.name)
-            if relative.anchor or ".." in relative.parts:
-                raise tarfile.TarError(f"{member.name} would be outside of its folder")
-            if member.isfile() and (content := opened.extractfile(member)):
-                path = folder.joinpath(*relative.parts)
-                path.parent.mkdir(parents=True, exist_ok=True)
-                with path.open("wb") as file:
-                    shutil.copyfileobj(content, file)
+            if member.isfile():
+                opened.extract(member, folder, set_attrs=False)
         # A tar ends with two empty blocks. tarfile stops at the first of them, or at a missing
         # header.
         if opened.fileobj.read(tarfile.BLOCKSIZE) != bytes(tarfile.BLOCKSIZE):

@@ -47,15 +47,15 @@ def provider() -> str:
     raise ConfigError(
         f"--provider or {PROVIDER_VARIABLE}: expected an execution provider of the installed "
         f"onnxruntime ({', '.join(one.removesuffix(SUFFIX) for one in available)}), found {name}. "
-        "For CUDA, run: pip uninstall onnxruntime, and then: pip install onnxruntime-gpu"
+        "For CUDA, uninstall the package onnxruntime, and then install onnxruntime-gpu"
     )
 
 
 def open_session(graph: bytes, weights: Mapping[str, NDArray[Any]]) -> InferenceSession:
     """Open an ONNX model with external initialisers. It computes in the thread that calls it."""
     onnxruntime, name = import_onnxruntime(), provider()
-    # Preload pip's CUDA libraries, which are on no search path, if onnxruntime supports that.
-    if name in NVIDIA_PROVIDERS and hasattr(onnxruntime, "preload_dlls"):
+    # Preload pip's CUDA libraries, which are on no search path.
+    if name in NVIDIA_PROVIDERS:
         onnxruntime.preload_dlls()
     options = onnxruntime.SessionOptions()
     options.intra_op_num_threads = 1

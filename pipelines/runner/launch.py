@@ -1,6 +1,7 @@
 """Launch Snakemake with this project's Snakefile and profile, from any folder."""
 
 import importlib.metadata
+import importlib.util
 import os
 import sys
 from collections.abc import Sequence
@@ -71,8 +72,8 @@ def unfit_packages(has_extras: bool = True) -> str:
     if not unfit:
         return ""
     return (
-        f"expected {', '.join(unfit.values())}, found {', '.join(unfit)}. Run: pip install "
-        f"{command_line(unfit.values())}, or install this program into an environment of its own"
+        f"expected {', '.join(unfit.values())}, found {', '.join(unfit)}. Run: "
+        f"{pip_install(*unfit.values())}, or install this program into an environment of its own"
     )
 
 
@@ -92,8 +93,13 @@ def install_command() -> str:
         return "run `make setup` in the project's folder, and `. .venv/bin/activate`"
     source = origin()
     url = source.get("url", "FOLDER_OR_ADDRESS_OF_THE_PROJECT")
-    version = source.get("vcs_info")
-    # pip before 24.1 refuses the form `NAME @ git+file:...`.
-    if version and not url.startswith("file:"):
+    if version := source.get("vcs_info"):
         url = f"{version['vcs']}+{url}@{version['commit_id']}"
-    return f'run: pip install "{NAME}[train] @ {url}"'
+    return f"run: {pip_install(f'{NAME}[train] @ {url}')}"
+
+
+def pip_install(*requirements: str) -> str:
+    """Return the command that installs into this environment, which has no pip if uv made it."""
+    has_pip = importlib.util.find_spec("pip")
+    installer = ["pip", "install"] if has_pip else ["uv", "pip", "install", "-p", sys.executable]
+    return command_line([*installer, *requirements])

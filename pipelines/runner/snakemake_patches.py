@@ -19,6 +19,7 @@ from snakemake.logging import logger
 
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import NAME
+from pipelines.runner.launch import pip_install
 
 Snakemake = Any
 
@@ -132,5 +133,5 @@ def _misfit(what: str) -> ConfigError:
     tested = next(line for line in requires(NAME) or () if re.match(r"snakemake[<>=]", line))
     return ConfigError(
         f"Snakemake {snakemake.__version__} has changed its {what}, which this workflow replaces; "
-        f'run: pip install "{tested}"'
+        f"run: {pip_install(tested)}"
     )

@@ -1,5 +1,6 @@
 """`make setup` after a change of the pins, with scripts in place of Python and uv."""
 
+import os
 import shutil
 import subprocess
 
@@ -8,24 +9,36 @@ import pytest
 from tests.workflow.workspace import REPOSITORY
 
 # As on a login node that limits memory, importing PyTorch fails, which must not end the setup.
-STUB = '#!/bin/sh\necho "$*" >> calls; cat >> calls; [ "$1" != envs/compile_imports.py ]\n'
+STUB = """#!/bin/sh
+echo "$*" >> "$CALLS"; cat >> "$CALLS"
+[ "$*" != "-m venv ." ] || cp -R "$(dirname "$0")" bin
+[ "$1" != envs/compile_imports.py ]
+"""
+# pyenv starts no Python in a folder whose .python-version it lacks.
+PYENV_STUB = STUB.replace("\n", "\n[ ! -e .python-version ] || exit 127\n", 1)
 
 
-def update(folder, torch_version, *options):
+def update(folder, torch_version, *options, python="3.14", is_interrupted=True):
     """Return the words that the installers got, as arguments or on stdin."""
-    (folder / f".venv/lib/python3.11/site-packages/torch-{torch_version}.dist-info").mkdir(
-        parents=True
-    )
+    packages = folder / f".venv/lib/python{python}/site-packages"
+    (packages / f"torch-{torch_version}.dist-info").mkdir(parents=True)
     (folder / ".venv/bin").mkdir()
-    for name in ("python", "pip", "uv"):
-        (folder / ".venv/bin" / name).write_text(STUB)
+    for name in ("python", "python3", "pip", "uv"):
+        (folder / ".venv/bin" / name).write_text(PYENV_STUB if name == "python3" else STUB)
         (folder / ".venv/bin" / name).chmod(0o755)
-    for name in ("Makefile", "pyproject.toml"):
+    for name in ("Makefile", "pyproject.toml", ".python-version"):
         shutil.copy(REPOSITORY / name, folder)
     shutil.copytree(REPOSITORY / "envs", folder / "envs")
-    (folder / ".venv/.installing").touch()  # An earlier update was interrupted.
-    command = ["make", "setup", "PYTHON=.venv/bin/python", *options]
-    subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, check=True)
+    if is_interrupted:
+        (folder / ".venv/.installing").touch()
+    subprocess.run(
+        ["make", "setup", *options],
+        cwd=folder,
+        env=os.environ | {"CALLS": str(folder / "calls")},
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        check=True,
+    )
     return {word.partition("==")[0] for word in (folder / "calls").read_text().split()}
 
 
@@ -50,3 +63,19 @@ def test_the_cpu_build_comes_without_cuda(tmp_path):
 
     assert {"--torch-backend=cpu", "torch", "torchvision", "snakemake"} <= words
     assert not words & {"sync", "triton", "nvidia-nccl-cu13"}
+
+
+@pytest.mark.parametrize(("python", "is_replaced"), [("3.11", True), ("3.14", False)])
+def test_only_an_environment_of_another_python_is_replaced(tmp_path, python, is_replaced):
+    words = update(tmp_path, "2.11.0", python=python, is_interrupted=False)
+
+    assert ("--clear" in words) == is_replaced
+    assert "sync" in words
+
+
+def test_a_chosen_build_stops_the_replacement(tmp_path):
+    with pytest.raises(subprocess.CalledProcessError) as stop:
+        update(tmp_path, "2.11.0+cu126", python="3.11")
+
+    assert b"torch-2.11.0+cu126" in stop.value.stderr
+    assert not (tmp_path / "calls").exists()

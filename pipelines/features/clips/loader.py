@@ -173,7 +173,7 @@ def _parts(dataset: Dataset[Item], batches: Iterator[Keys], num_workers: int) ->
         sampler=requests,
         num_workers=_within_file_limit(usable_workers(num_workers, sample_bytes)),
         prefetch_factor=NUM_PREFETCHED,
-        # Python 3.14 would use a fork server, whose workers outlive a job that is killed.
+        # The default is a fork server, whose workers outlive a job that is killed.
         multiprocessing_context="fork" if sys.platform == "linux" else None,
         generator=Generator(),
         worker_init_fn=_limit_threads,

@@ -153,7 +153,7 @@ def test_missing_folders_are_named_and_nothing_is_written(folders, tmp_path):
     ("url", "said"),
     [
         ("https://example.org/motion.git", "[train] @ git+https://example.org/motion.git@1a2b"),
-        ("file:///a%20b", "[train] @ file:///a%20b"),
+        ("file:///a%20b", "[train] @ git+file:///a%20b@1a2b"),
     ],
 )
 def test_more_packages_are_installed_from_where_this_came(monkeypatch, url, said):
@@ -161,7 +161,7 @@ def test_more_packages_are_installed_from_where_this_came(monkeypatch, url, said
     monkeypatch.setattr(launch, "origin", lambda: found)
     monkeypatch.setattr(launch, "is_installed", lambda: True)
 
-    assert f'{said}"' in launch.install_command()
+    assert said in launch.install_command()
 
 
 def test_a_package_that_is_too_old_is_named_with_its_version(monkeypatch):

@@ -20,8 +20,8 @@ FOLDER = Path(__file__).parent
 @pytest.fixture(scope="module")
 def node():
     program = shutil.which("node")
-    if not program or subprocess.run([program, "-e", "require('node:test')"]).returncode:
-        pytest.skip("the editor's rules are tested with Node.js 18 or later, which is not on PATH")
+    if not program:
+        pytest.skip("the editor's rules are tested with Node.js 26, which is not on PATH")
     return program
 
 

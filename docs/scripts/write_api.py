@@ -17,9 +17,10 @@ PAGE = Path(__file__).resolve().parents[1] / "api.md"
 MARKER = "<!-- python -m docs.scripts.write_api writes the rest of this page. -->\n"
 NAMES = (
     *("train", "load_model", "evaluate", "find_events", "time_budget", "agreement"),
-    *("paired_gains", "load_backbone", "Model"),
-    *(f"Model.{name}" for name in ("classes", "predict", "timeline", "embed", "results")),
-    *("Model.network", "Model.transform", "Prediction", "Evaluation", "ProbeEvaluation"),
+    *("paired_gains", "load_backbone", "Encoder"),
+    *("Encoder.embed", "Encoder.timeline", "Encoder.results", "Embedding"),
+    *("Model", "Model.classes", "Model.predict", "Model.network", "Model.transform"),
+    *("Prediction", "Evaluation", "ProbeEvaluation"),
     *("load_artifact", "Artifact", "Artifact.read", "Artifact.frame_ranges"),
     *("PipelineError", "UnreadableVideoError"),
 )

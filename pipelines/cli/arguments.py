@@ -6,7 +6,7 @@ import re
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from pipelines.io.atomic import short_name
 from pipelines.io.errors import as_command, warn_of_unused
@@ -14,7 +14,7 @@ from pipelines.io.threads import limit_cores
 from pipelines.models.onnx_runtime import PROVIDER_VARIABLE, provider
 
 if TYPE_CHECKING:
-    from pipelines.labs.inference.model import Model
+    from pipelines.features.encoder import Encoder
 
 SECONDS = {"": 1.0, "ms": 0.001, "s": 1.0, "min": 60.0, "h": 3600.0}
 PARQUET_ENDINGS = (".parquet", ".parq", ".pq")
@@ -75,24 +75,14 @@ def apply_machine_options(args: argparse.Namespace) -> None:
 
 
 @as_command()
-def load_given_model(args: argparse.Namespace, device: str | None) -> Model:
+def load_given_model(args: argparse.Namespace, device: str | None) -> Encoder[Any]:
     """Load a command's model; warn of hardware options, such as --device, that don't apply."""
-    from pipelines.labs.inference.event_member import Events
-    from pipelines.labs.inference.members import EncoderConfig, MotionConfig, NetworkConfig
-    from pipelines.labs.inference.model_folder import load_model
+    from pipelines.cli.load_model import load_model
 
     model = load_model(args.model, device, args.backbone)
-    uses_torch = uses_onnx = False
-    for member, config in zip(model.members, model.config.members, strict=True):
-        if isinstance(config, EncoderConfig | NetworkConfig):
-            uses_torch = True
-        elif isinstance(member, Events):
-            uses_onnx |= bool(member.encoder or member.detector.video_network)
-        elif not isinstance(config, MotionConfig):
-            uses_onnx = True
-    if not uses_torch:
+    if not model.uses_torch:
         warn_of_unused("on this model, which does not use PyTorch", device=device == "cuda")
-    if not uses_onnx:
+    if not model.uses_onnx:
         warn_of_unused("on this model, which does not use onnxruntime", provider=args.provider)
     return model
 

@@ -5,7 +5,7 @@ import logging
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, cast
 
 from pipelines.cli.arguments import (
     add_machine_options,
@@ -22,7 +22,8 @@ from pipelines.io.written_files import check_output
 
 # Slow libraries are imported inside the functions, to keep `motion --help` fast.
 if TYPE_CHECKING:
-    from pipelines.cli.probe_features import ProbeEvaluation
+    from pipelines.features.encoder import Encoder
+    from pipelines.features.probe import ProbeEvaluation
     from pipelines.labs.inference.model import Model
     from pipelines.labs.inference.score_clips import Evaluation
 
@@ -57,7 +58,7 @@ def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -
 
 
 def evaluate(
-    model: Model | str | Path,
+    model: Encoder[Any] | str | Path,
     clips: str | Path,
     out: str | Path | None = None,
     *,
@@ -82,13 +83,14 @@ def evaluate(
         PipelineError: If no readable clip has one of the model's classes, if the model was
             trained on all clips, or if `out` is another kind of file.
     """
-    from pipelines.cli.probe_features import is_probe_table, probe_features
+    from pipelines.cli.load_model import load_model
+    from pipelines.cli.probe_features import probe_features
+    from pipelines.features.encoder import Encoder
+    from pipelines.features.probe import is_probe_table
     from pipelines.labs.api.arguments import output_path
     from pipelines.labs.datasets.clip_labels import read_clip_labels
-    from pipelines.labs.inference.embedders import Embedder
     from pipelines.labs.inference.event_member import Events
     from pipelines.labs.inference.model import Model
-    from pipelines.labs.inference.model_folder import load_model
     from pipelines.labs.inference.predict_videos import is_class_table, write_class_table
     from pipelines.labs.inference.score_clips import score_clips
     from pipelines.video.datasets.listing import explain_permission_error
@@ -96,9 +98,9 @@ def evaluate(
     folder, out_path = Path(clips), output_path(out, [".csv", ".parquet"])
     if out_path:
         check_output(out_path, lambda path: is_class_table(path) or is_probe_table(path))
-    if not isinstance(model, Model):
+    if not isinstance(model, Encoder):
         model = load_model(model)
-    if isinstance(model.members[0], Events):
+    if isinstance(model, Model) and isinstance(model.members[0], Events):
         raise ConfigError(
             "expected a classifier of clips, found an event detector; search annotated recordings "
             "with `motion find`, and score the result with `motion compare`"
@@ -107,7 +109,7 @@ def evaluate(
     with explain_permission_error(folder.name):
         check_folders(folder)
         options = read_dataset_options(folder)
-        if isinstance(model, Embedder):
+        if not isinstance(model, Model):
             evaluation = probe_features(model, options, new_clips=new_clips)
         else:
             warn_of_unused("on a classifier", new_clips=new_clips)
@@ -127,7 +129,7 @@ def _evaluate(args: argparse.Namespace) -> None:
     model = load_given_model(args, args.device)
     evaluation = evaluate(model, args.clips, args.out, new_clips=args.new_clips)
     if isinstance(evaluation, Evaluation):
-        lines = _summary(evaluation, model.config.training_date)
+        lines = _summary(evaluation, cast("Model", model).config.training_date)
     else:
         lines = summarise_probe(evaluation)
     for line in lines:

@@ -50,6 +50,7 @@ from pipelines.cli.arguments import (
     seconds,
     table_or_folder,
 )
+from pipelines.features.encoder_names import MODEL_CONFIG, only_embeds
 from pipelines.io.atomic import explained_full_disk, write_bytes
 from pipelines.io.errors import ConfigError, PipelineError, as_command, plural, warn_of_unused
 from pipelines.io.exiting import exit_quickly
@@ -57,9 +58,7 @@ from pipelines.io.provenance import code_version
 from pipelines.io.system import command_line, print_any_text
 from pipelines.io.written_files import check_output
 from pipelines.labs.inference.paths import (
-    MODEL_CONFIG,
     check_model,
-    only_embeds,
     split_model,
     video_paths,
 )
@@ -67,8 +66,9 @@ from pipelines.runner import launch
 
 # Slow libraries are imported inside the commands, to keep `motion --help` fast.
 if TYPE_CHECKING:
+    from pipelines.features.encoder import Encoder
     from pipelines.io.unfinished import Unfinished
-    from pipelines.labs.inference.model import Model, Prediction
+    from pipelines.labs.inference.model import Prediction
 
 BACKBONE_FORMATS = ("torchvision", "mmaction2", "slowfast", "pt2")
 
@@ -294,21 +294,17 @@ def _embed(args: argparse.Namespace) -> None:
     if args.out.suffix.lower() not in PARQUET_ENDINGS:
         _embed_into_folder(args)
         return
-    from pipelines.labs.inference.predict_videos import (
-        has_embeddings,
-        stamp_versions,
-        write_results,
-    )
+    from pipelines.features.table_store import has_embeddings, stamp_versions, write_embeddings
 
     check_output(args.out, has_embeddings)
     stamp = stamp_versions(args.videos)
     with _all_results(args) as (model, predictions):
-        write_results(args.out, predictions, model, stamp)
+        write_embeddings(args.out, predictions, model.description, stamp)
     print_line(f"{args.out}: {plural(len(predictions), 'embedding')}")
 
 
 def _embed_into_folder(args: argparse.Namespace) -> None:
-    from pipelines.labs.inference.feature_folder import SETTINGS, array_names, write_features
+    from pipelines.features.feature_folder import SETTINGS, array_names, write_features
 
     if not args.every:
         raise ConfigError(
@@ -323,49 +319,34 @@ def _embed_into_folder(args: argparse.Namespace) -> None:
 
 
 @contextmanager
-def _all_results(args: argparse.Namespace) -> Iterator[tuple[Model, list[Prediction]]]:
+def _all_results(args: argparse.Namespace) -> Iterator[tuple[Encoder[Any], list[Any]]]:
     """Predict all videos, saving progress so that an interrupted command can resume."""
+    from pipelines.features.encoder import Embedding
     from pipelines.io.unfinished import Unfinished
     from pipelines.labs.inference.model import Prediction
 
-    with Unfinished(args.out, Prediction) as unfinished:
-        model = load_given_model(args, args.device)
+    model = load_given_model(args, args.device)
+    with Unfinished(args.out, Prediction if model.description.classes else Embedding) as unfinished:
         predictions = _results(model, args.videos, args.every, args.shown, unfinished=unfinished)
         yield model, predictions
 
 
 def _search(args: argparse.Namespace) -> None:
-    from pipelines.labs.inference.predict_videos import read_results
-    from pipelines.labs.inference.search import Index, caption, is_search_page, search_page
+    from pipelines.features.search import is_search_page, search, search_page
+    from pipelines.features.table_store import open_tables
 
     check_output(args.out, is_search_page)
-    model = load_given_model(args, args.device)
-    indexed = read_results(args.index, model)
-    queries = _embed_queries(model, args.videos, indexed)
-    index = Index(indexed)
-    matches = [(query, index.nearest(query, args.num)) for query in queries]
-    write_bytes(args.out, search_page(matches).encode())
-    for query, neighbours in matches:
-        print_line(caption(query))
-        for entry in neighbours:
-            print_line(f"  {entry.similarity:.3f}  {caption(entry.video)}")
+    tables = open_tables(args.index)
+    encoder = load_given_model(args, args.device)
+    for table in tables:
+        table.check_encoder(encoder.description)
+    rankings = search(_results(encoder, args.videos), tables, args.num)
+    write_bytes(args.out, search_page(rankings).encode())
+    for query, hits in rankings:
+        print_line(query.caption)
+        for hit in hits:
+            print_line(f"  {hit.similarity:.3f}  {hit.caption}")
     print_line(f"Report: {args.out}")
-
-
-def _embed_queries(
-    model: Model, videos: Sequence[str], indexed: Sequence[Prediction]
-) -> list[Prediction]:
-    """Embed the queries; if the model can't run, fall back on their embeddings in the index."""
-    try:
-        return _results(model, videos)
-    except ConfigError as error:  # The model's frozen encoder is not available.
-        # Unlike `Path.absolute`, this normalises "..".
-        paths = [*map(os.path.abspath, videos)]
-        stored = {os.path.abspath(row.video): row for row in indexed if row.start is None}  # noqa: PTH100
-        if not stored.keys() >= {*paths}:
-            raise
-        log.warning("Using the index's embeddings of the queries, which may be outdated: %s", error)
-        return [stored[path] for path in paths]
 
 
 def _export_backbone(args: argparse.Namespace) -> None:
@@ -383,15 +364,15 @@ def _export_backbone(args: argparse.Namespace) -> None:
 
 
 def _export_onnx(args: argparse.Namespace) -> None:
+    from pipelines.features.network_config import NetworkConfig
     from pipelines.labs.inference.event_member import Events
-    from pipelines.labs.inference.members import NetworkConfig
-    from pipelines.labs.inference.model_folder import ONNX, is_exported_onnx, load_model, student_of
+    from pipelines.labs.inference.model_folder import ONNX, is_exported_onnx, read_model, student_of
 
     if len(args.models) > 1:
         raise ConfigError("expected one model for an ONNX file; it cannot average several")
     path = Path(args.models[0])
     check_model(path)
-    model = load_model(path, "cpu", args.backbone)
+    model = read_model(path, "cpu", args.backbone)
     if isinstance(model.members[0], Events):
         raise ConfigError(f"{path}: expected a classifier of clips for ONNX, found a detector")
     if not isinstance(model.config.members[0], NetworkConfig):
@@ -440,24 +421,25 @@ def _export(args: argparse.Namespace) -> None:
 
 
 def _results(
-    model: Model,
+    model: Encoder[Any],
     videos: Sequence[str],
     every: float | None = None,
     shown: float | None = None,
     is_printing: bool = False,
-    unfinished: Unfinished[Prediction] | None = None,
-) -> list[Prediction]:
+    unfinished: Unfinished[Any] | None = None,
+) -> list[Any]:
     """Classify videos, reusing an interrupted run's results; log unreadable ones at the end."""
+    from pipelines.features.encoder import Unusable
+    from pipelines.features.windows import num_parts
     from pipelines.io.progress import Progress
     from pipelines.labs.inference.event_member import Events
-    from pipelines.labs.inference.model import Unusable, num_parts
 
-    if not every and any(isinstance(member, Events) for member in model.members):
+    if not every and any(isinstance(member, Events) for member in model.sources):
         log.warning(
             "this model is an event detector, and will classify each video as a single event; "
             "use `motion find` to locate events"
         )
-    identity = {"model": model.config.weights_sha256, "every": every, "shown": shown}
+    identity = {"model": model.description.digest, "every": every, "shown": shown}
     finished = unfinished.begin(videos, **identity) if unfinished else {}
     by_video = {video: finished.get(video, []) for video in videos}
     num_finished = {video: len(results) for video, results in by_video.items()}

@@ -9,10 +9,10 @@ from pipelines.cli.pretrain_settings import SettingsFile
 from pipelines.cli.probe_features import probe_features
 from pipelines.cli.probe_summary import summarise_probe
 from pipelines.features.evaluation.intervals import NORMAL_QUANTILE
+from pipelines.features.network_encoder import load_network
 from pipelines.io.code_files import is_reference
 from pipelines.io.parquet import read_table
 from pipelines.io.system import command_line
-from pipelines.labs.inference.embedders import load_network
 from pipelines.papers.tables.counts_store import read_counts
 from pipelines.papers.tables.gains import gain_lines
 from pipelines.papers.tables.runs_store import RUNS_SCHEMA
@@ -34,8 +34,8 @@ def print_probe(file: SettingsFile, folder: Path) -> None:
     # Skip the probe if the user has edited the target to use a public dataset, such as UCF101.
     if not isinstance(options, CsvOptions):
         return
-    model = load_network(folder / "model.pt", None, backbone if is_reference(backbone) else None)
-    model.name = folder.as_posix()
+    code = backbone if is_reference(backbone) else None
+    model = load_network(folder.as_posix(), folder / "model.pt", None, code)
     for line in summarise_probe(probe_features(model, options, target["splits"][0])):
         print_line(line)
 

@@ -3,15 +3,15 @@
 import logging
 import tempfile
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
 
 import msgspec
 
+from pipelines.features.probe import ProbeClips
 from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.labs.datasets import csv_adapter
 from pipelines.labs.datasets.clip_labels import read_clip_labels
@@ -31,14 +31,6 @@ DATASET = "evaluated"  # Dataset name in video ids and cache paths.
 MAX_SEARCHED_VIDEOS = 50_000
 
 log = logging.getLogger(__name__)
-
-
-class ProbeClips(NamedTuple):
-    root: Path
-    clips: Sequence[ProbedVideo]  # The labelled, readable clips with their role in each split.
-    splits: Sequence[str]
-    seen: Collection[str]  # Ids of clips that share footage, group or subject with pretraining.
-    skipped: dict[str, str]  # The reason for each unreadable clip.
 
 
 def list_probe_clips(

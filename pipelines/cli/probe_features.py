@@ -1,139 +1,46 @@
-"""Evaluate an embedding model with a linear probe, and compare it with baseline embeddings."""
+"""Choose the clips and the baselines for a linear probe, leaving out what pretraining saw."""
 
 import logging
-import tempfile
-from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from pathlib import Path
-from statistics import fmean
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
 
-import numpy as np
-import pandas as pd
-
-from pipelines.cli.probe_clips import (
-    MAX_SEARCHED_VIDEOS,
-    ProbeClips,
-    list_probe_clips,
-    unsearchable_files,
-)
-from pipelines.features.evaluation.metrics import paired_difference, score_tests
-from pipelines.io.arrays import FloatArray
-from pipelines.io.csv_rows import beginning_of, has_columns
-from pipelines.io.errors import (
-    ConfigError,
-    DatasetError,
-    MachineError,
-    UnreadableVideoError,
-    listed,
-    option,
-)
-from pipelines.io.parquet import read_columns
-from pipelines.io.progress import Progress
-from pipelines.io.threads import in_chunks
-from pipelines.labs.inference.embedders import Embedder, load_builtin
-from pipelines.labs.inference.model import Model, Unusable
-from pipelines.labs.inference.paths import BUILTIN
-from pipelines.models.logistic_probe import fit_probe
+from pipelines.cli.probe_clips import MAX_SEARCHED_VIDEOS, list_probe_clips, unsearchable_files
+from pipelines.features.builtin import Builtin
+from pipelines.features.encoder import Encoder
+from pipelines.features.encoder_names import BUILTIN
+from pipelines.features.probe import ProbeEvaluation, probe_encoders
+from pipelines.io.errors import ConfigError, DatasetError, listed, option
 from pipelines.settings.datasets import CsvOptions
-from pipelines.video.cut_segment import cut_segment
-from pipelines.video.datasets.manifest import ProbedVideo
 from pipelines.video.datasets.pretraining_videos import PretrainingVideo, find_pretraining_videos
-from pipelines.video.segments import MARKER, frames_of
-
-UNTRAINED = "untrained"
-NUM_CUT_EVENTS = 32  # Maximum number of temporary event clips on disk.
 
 log = logging.getLogger(__name__)
 
 
-@dataclass(frozen=True, eq=False)
-class ProbeEvaluation:
-    """The scores of a linear probe on a model's embeddings and on baselines. Shares are 0 to 1.
-
-    Attributes:
-        accuracy: Share of correct predictions from the model's embeddings.
-        interval: Its 95 % confidence interval, which allows for the clips' groups.
-        scores: A row for the model, then `untrained` for a pretrained network's backbone with
-            random weights, and `builtin`. Beside `accuracy`, `low` and `high`, a baseline has the
-            model's `gain` over it, with the paired interval `gain_low` to `gain_high`.
-        predictions: A row for each of those `features`, `split` and test clip, with its `video`,
-            `label`, `group` and `predicted` class. Events also have a `start_frame` and an
-            exclusive `end_frame`.
-        num_pretrained_on: Number of test clips that are in no score, as they share their origin
-            with a pretraining video; None if the model does not record those videos.
-        skipped: The reason for each unreadable clip, by its path. These are in no score.
-    """
-
-    accuracy: float
-    interval: tuple[float, float]
-    scores: pd.DataFrame = field(repr=False)
-    predictions: pd.DataFrame = field(repr=False)
-    num_pretrained_on: int | None
-    skipped: Mapping[str, str]
-
-
 def probe_features(
-    model: Embedder, options: CsvOptions, only_split: str = "", new_clips: bool = False
+    encoder: Encoder[Any], options: CsvOptions, only_split: str = "", new_clips: bool = False
 ) -> ProbeEvaluation:
     """Cross-validate a linear probe, or test it on `only_split`, which pretraining held out."""
-    videos = _pretraining_videos(model)
+    name, checkpoint = encoder.description.name, encoder.checkpoint_path
+    videos = find_pretraining_videos(checkpoint) if checkpoint else ()
     if not (only_split or new_clips):
-        _check_searchable(model.name, videos)
+        _check_searchable(name, videos)
     dataset = list_probe_clips(options, () if only_split else videos or (), only_split)
-    is_used = {"train", "test"}.intersection
-    clips = [clip for clip in dataset.clips if is_used(map(clip.roles.get, dataset.splits))]
-    tested = {c.video_id for c in clips if "test" in map(c.roles.get, dataset.splits)}
-    if tested and tested.issubset(dataset.seen):
+    if (tested := dataset.tested_ids()) and tested.issubset(dataset.seen):
         raise DatasetError(
-            f"expected test clips that {model.name} was not pretrained on, but all {len(tested)} "
+            f"expected test clips that {name} was not pretrained on, but all {len(tested)} "
             "share their footage, group or subject with its videos, or the name of a group. Give "
             "clips of other recordings, or run `motion pretrain` with --labelled "
             f"{options.root}, which leaves a test set out of the pretraining"
         )
-    models: dict[str, Model] = {model.name: model}
-    if untrained := model.untrained():
-        models[UNTRAINED] = untrained
-    if model.name != BUILTIN:
+    encoders = [encoder, *filter(None, [encoder.untrained()])]
+    if name != BUILTIN:
         try:
-            models[BUILTIN] = load_builtin()
+            encoders.append(Builtin())
         except ConfigError as error:  # The `builtin` baseline's weights could not be downloaded.
             log.warning("This baseline is left out: %s", error)
-    embeddings, skipped = _embed(models, dataset.root, clips)
-    skipped = dataset.skipped | skipped
-    for reason in skipped.values():
-        log.warning("skipped, %s", reason)
-    readable = [clip for clip in clips if all(clip.video_id in e for e in embeddings.values())]
-    dataset = dataset._replace(clips=readable)
-    rows = [row for name in models for row in _predict(name, embeddings[name], dataset)]
-    if not rows:
-        raise DatasetError(f"{options.root}: expected readable test clips, found none")
-    predictions = pd.DataFrame(rows)
-    scores = _score(predictions)
-    accuracy, low, high = map(float, scores.iloc[0][["accuracy", "low", "high"]])
-    return ProbeEvaluation(
-        accuracy,
-        (low, high),
-        scores,
-        predictions.drop(columns="video_id"),
-        None if videos is None else len(tested.intersection(dataset.seen)),
-        skipped,
-    )
-
-
-def is_probe_table(path: Path) -> bool:
-    """Return whether a file has the `predictions` of a `ProbeEvaluation`."""
-    columns = ["features", "split", "video", "predicted"]
-    if path.suffix == ".csv":
-        return has_columns(beginning_of(path), columns)
-    return {*columns} <= {*read_columns(path)}
-
-
-def _pretraining_videos(model: Embedder) -> Sequence[PretrainingVideo] | None:
-    """Return a model's pretraining videos: None if unknown, and () for published weights."""
-    if not model.checkpoint:
-        return ()
-    return find_pretraining_videos(model.checkpoint.path)
+    evaluation = probe_encoders(encoders, dataset)
+    return replace(evaluation, num_pretrained_on=None) if videos is None else evaluation
 
 
 def _check_searchable(name: str, videos: Sequence[PretrainingVideo] | None) -> None:
@@ -154,89 +61,3 @@ def _check_searchable(name: str, videos: Sequence[PretrainingVideo] | None) -> N
         f"expected to search the pretraining videos of {name} for the clips, but {problem}. If no "
         f"clip comes from those videos, say so with {option('new_clips')}"
     )
-
-
-def _embed(
-    models: Mapping[str, Model], root: Path, clips: Sequence[ProbedVideo]
-) -> tuple[dict[str, dict[str, FloatArray]], dict[str, str]]:
-    """Return each model's embeddings by video id, and the error of each unreadable clip."""
-    embeddings: dict[str, dict[str, FloatArray]] = {name: {} for name in models}
-    skipped: dict[str, str] = {}
-    has_events = any(MARKER in clip.video_id for clip in clips)
-    with Progress("embed", len(clips) * len(models), "clips") as progress:
-        for chunk in in_chunks(clips, NUM_CUT_EVENTS) if has_events else [clips]:
-            with tempfile.TemporaryDirectory() as folder:
-                files = dict(_as_files(root, chunk, Path(folder), skipped))
-                for name, model in models.items():
-                    for key, result in zip(files, model.results(files.values()), strict=True):
-                        if not isinstance(result, Unusable):
-                            embeddings[name][key] = result.embedding
-                        elif isinstance(result.error, MachineError):
-                            raise result.error
-                        else:
-                            skipped[key if has_events else result.video] = str(result.error)
-                        progress.advance()
-    return embeddings, skipped
-
-
-def _as_files(
-    root: Path, clips: Sequence[ProbedVideo], folder: Path, skipped: dict[str, str]
-) -> Iterator[tuple[str, Path]]:
-    """Yield each clip's id and file. Events are first extracted as video files into `folder`."""
-    for number, clip in enumerate(clips):
-        if MARKER not in clip.video_id:
-            yield clip.video_id, root / clip.path
-            continue
-        try:
-            cut_segment(root, clip, path := folder / f"{number}.mp4")
-            yield clip.video_id, path
-        except UnreadableVideoError as error:
-            skipped[clip.video_id] = str(error)
-
-
-def _predict(
-    name: str, embeddings: Mapping[str, FloatArray], dataset: ProbeClips
-) -> Iterator[dict[str, object]]:
-    """Fit a probe for each split; yield a row for each test clip not seen in pretraining."""
-    classes = sorted({str(clip.label) for clip in dataset.clips})
-    for split in dataset.splits:
-        by_role = defaultdict(list)
-        for clip in dataset.clips:
-            by_role[clip.roles.get(split)].append(clip)
-        if not (tests := [clip for clip in by_role["test"] if clip.video_id not in dataset.seen]):
-            continue
-        features = np.array([embeddings[clip.video_id] for clip in by_role["train"]])
-        labels = [classes.index(str(clip.label)) for clip in by_role["train"]]
-        weights, bias = fit_probe(features, labels, len(classes))
-        for clip in tests:
-            frames = frames_of(clip.video_id)
-            interval = {"start_frame": frames.start, "end_frame": frames.stop}
-            yield {
-                "features": name,
-                "split": split,
-                "video_id": clip.video_id,
-                "video": (dataset.root / clip.path).as_posix(),
-                **(interval if MARKER in clip.video_id else {}),
-                "label": clip.label,
-                "group": clip.group or "",
-                "predicted": classes[int(np.argmax(weights @ embeddings[clip.video_id] + bias))],
-            }
-
-
-def _score(predictions: pd.DataFrame) -> pd.DataFrame:
-    """Tabulate each embedding's accuracy. A clip that several splits test counts once."""
-    is_correct = predictions["predicted"] == predictions["label"]
-    by_clip = is_correct.groupby([predictions["video_id"], predictions["features"]]).mean()
-    table = by_clip.unstack()[predictions["features"].unique()]
-    group_of = dict(zip(predictions["video_id"], predictions["group"], strict=True))
-    groups = [group_of[video_id] or video_id for video_id in table.index]
-    rows = {}
-    for name, correct in table.items():
-        score = score_tests(correct.tolist(), groups)
-        rows[name] = {"accuracy": score.top1, "low": score.low, "high": score.high}
-        if name != table.columns[0]:
-            gains = (table.iloc[:, 0] - correct).tolist()
-            low, high = paired_difference(gains, groups)
-            rows[name] |= {"gain": 100 * fmean(gains), "gain_low": low, "gain_high": high}
-    columns = ["accuracy", "low", "high", "gain", "gain_low", "gain_high"]
-    return pd.DataFrame([*rows.values()], index=[*rows], columns=columns) / 100

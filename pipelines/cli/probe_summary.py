@@ -7,7 +7,7 @@ from pipelines.io.errors import plural
 from pipelines.io.scores import score_text
 
 if TYPE_CHECKING:
-    from pipelines.cli.probe_features import ProbeEvaluation
+    from pipelines.features.probe import ProbeEvaluation
 
 
 def summarise_probe(evaluation: ProbeEvaluation) -> Iterator[str]:

@@ -145,9 +145,9 @@ def train(
             Path(clips), pool, name, student, network, tiers, independent, folds
         )
         _run(launch.command(options))
-    from pipelines.labs.inference.model_folder import load_model
+    from pipelines.labs.inference.model_folder import read_model
 
-    return load_model(f"results/{name}_model")
+    return read_model(f"results/{name}_model")
 
 
 def read_dataset_options(folder: Path, tiers: Sequence[str] = (), table: str = "") -> CsvOptions:

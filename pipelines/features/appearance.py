@@ -3,6 +3,7 @@
 Shapes: T frames, P space-time grid cells, D features.
 """
 
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from pathlib import Path
@@ -12,7 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 from safetensors import safe_open
 
-from pipelines.io.arrays import FloatArray
+from pipelines.io.arrays import FloatArray, unit
 from pipelines.models.dinov2 import Dinov2, precision_of
 from pipelines.settings.values import LooksPrecision, short_side_size
 from pipelines.video.decoding import DeferredFrame, FrameArray, VideoReader
@@ -147,3 +148,28 @@ class EvenSample[Item]:
         self._num_added += 1
         if len(self.frames) > self._limit:
             self.frames, self._step = self.frames[::2], 2 * self._step
+
+
+def pool_statistics(features: NDArray[np.floating], num_frames: int = 0) -> FloatArray:
+    """Pool a video's features into their mean (1, D), or five statistics (5, D) with `num_frames`.
+
+    These are the mean, the standard deviation over frames, the second half minus the first half,
+    the mean of the central cells, and a mean weighted by each cell's squared temporal variance.
+    """
+    mean = features.mean(axis=0, dtype=np.float32)
+    if not num_frames:
+        return mean[None]
+    side = math.isqrt(len(features) // num_frames)
+    grid = features.reshape(num_frames, side, side, -1).astype(np.float32)
+    frames, cells = grid.mean(axis=(1, 2)), grid.mean(axis=0)
+    first, last = (half.mean(axis=0) for half in np.array_split(frames, 2))
+    middle = slice(side // 4, side - side // 4)
+    change = grid.var(axis=0).sum(axis=2) ** 2 + 1e-6
+    changing = np.tensordot(change / change.sum(), cells)
+    rows = mean, frames.std(axis=0), last - first, cells[middle, middle].mean(axis=(0, 1))
+    return np.stack([*rows, changing])
+
+
+def join_statistics(statistics: FloatArray) -> FloatArray:
+    """L2-normalise each of the statistics (5, D), and then their concatenation."""
+    return unit(np.concatenate([*map(unit, statistics)]))

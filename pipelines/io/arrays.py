@@ -43,3 +43,7 @@ def fill_buffer(product: Callable[[FloatArray, FloatArray], object]) -> None:
     """
     wide = np.ones((512, 512), np.float32)
     product(wide[:256], wide)
+
+
+def unit(vector: FloatArray) -> FloatArray:
+    return np.asarray(vector / max(float(np.linalg.norm(vector)), 1e-12), np.float32)

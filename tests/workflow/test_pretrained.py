@@ -9,9 +9,9 @@ import torch
 
 from pipelines import load_backbone, load_model
 from pipelines.cli.main import build_parser, main
+from pipelines.features.encoder_names import is_published_encoder
 from pipelines.features.frozen_encoder import FrozenEncoder
 from pipelines.io.errors import ConfigError
-from pipelines.labs.inference.paths import is_published_encoder
 from tests.encoders import write_encoder
 from tests.workflow.workspace import REPOSITORY
 
@@ -37,7 +37,7 @@ def test_embed_the_module_and_the_export_agree(model, tmp_path, make_video, caps
     motion("export", model, "--format", "pt2", "-o", "backbone.pt2")
 
     assert other.name in capsys.readouterr().out
-    (network,) = load_model(model, "cpu").members
+    (network,) = load_model(model, "cpu").sources
     with network.open(video) as reader:
         clips = network.clips(map(network.to_buffered, reader), reader.fps)
     with torch.no_grad():

@@ -8,7 +8,8 @@ from pathlib import Path
 
 from pipelines.io.errors import ConfigError
 from pipelines.labs.annotations.bouts import BoutCriterion
-from pipelines.labs.inference.paths import TracksAlone, existing_paths, video_paths
+from pipelines.labs.inference.paths import TracksAlone, video_paths
+from pipelines.video.video_paths import existing_paths
 
 Paths = str | Path | Iterable[str | Path]
 Names = str | Sequence[str]

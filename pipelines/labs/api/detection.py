@@ -5,9 +5,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import pandas as pd
 
+from pipelines.features.encoder import Encoder, usable
 from pipelines.io.errors import ConfigError, listed, option, warn_of_unused
 from pipelines.io.file_identity import file_key
 from pipelines.io.unfinished import Unfinished
@@ -43,8 +45,9 @@ from pipelines.labs.events.find_events import (
 )
 from pipelines.labs.features.step_supply import results_of
 from pipelines.labs.inference.event_member import Events
-from pipelines.labs.inference.model import Model, usable
-from pipelines.labs.inference.model_folder import load_model
+from pipelines.labs.inference.model import Model
+from pipelines.labs.inference.model_folder import read_model
+from pipelines.labs.inference.paths import no_classes
 from pipelines.labs.inference.search_recording import describe_search
 from pipelines.labs.observations.independence import SUBJECT, check_column
 from pipelines.labs.observations.labelled_video import check_labelled_video, write_labelled_video
@@ -58,7 +61,7 @@ log = logging.getLogger(__name__)
 
 
 def find_events(
-    model: Model | str | Path,
+    model: Encoder[Any] | str | Path,
     videos: Paths,
     out: str | Path | None = None,
     *,
@@ -108,7 +111,9 @@ def find_events(
         _require_event_file("variables" if variable_file else "independent", out)
     videos, folder = checked_paths(videos), None
     if not isinstance(model, Model):
-        folder, model = Path(model), load_model(model, "cpu")
+        if isinstance(model, Encoder):
+            raise no_classes(model.description.name)
+        folder, model = Path(model), read_model(model, "cpu")
     model.check_can_detect()
     recordings = _list_recordings(model, videos)
     search = describe_search(model, recordings, sensitivity, criterion)

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from pipelines.features.motion_grid import SHAPE
+from pipelines.features.motion_grid import SHAPE, in_parts
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.io.features_store import (
@@ -57,7 +57,7 @@ def all_matches(videos: Sequence[FloatArray]) -> FloatArray:
     views, per_view = motion_match.by_view(videos), []
     with Progress("compare motion", len(views) * len(videos), "videos") as progress:
         for volumes in views:
-            parts = np.concatenate([motion_match.in_parts(volume[None])[0] for volume in volumes])
+            parts = np.concatenate([in_parts(volume[None])[0] for volume in volumes])
             references, chunks = (
                 motion_match.references_of(parts, motion_match.mixture(volumes)),
                 [],

@@ -13,8 +13,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
-from pipelines.labs.classifiers.feature_classifier import unit
+from pipelines.io.arrays import DoubleArray, FloatArray, IntArray, unit
 
 # Target false rejection rate for videos of known classes.
 MAX_REJECTED = 0.05

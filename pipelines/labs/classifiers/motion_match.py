@@ -21,8 +21,8 @@ from pipelines.features.motion_grid import (
     NUM_COLUMNS,
     NUM_DIRECTIONS,
     NUM_ROWS,
-    NUM_TIMES,
     SHAPE,
+    in_parts,
     mirrored,
 )
 from pipelines.io.arrays import FloatArray, IntArray
@@ -43,10 +43,6 @@ MOTION_MOVED = 1
 MIXTURE_SCALE = 0.4
 # Temporal crops to try, as (start, end) fractions of the duration.
 CROPS = ((0.0, 1.0), (0.1, 1.0), (0.0, 0.9), (-0.08, 1.08))
-# Spatial smoothing kernel as (offset, weight).
-BLUR = ((-1, 0.25), (0, 0.5), (1, 0.25))
-# Time bins after downsampling.
-NUM_PARTS = 8
 # Zero padding keeps the circular correlation from wrapping around.
 PADDED = (NUM_ROWS + 4, NUM_COLUMNS + 8)
 NUM_FREQUENCIES = (PADDED[0], PADDED[1] // 2 + 1)
@@ -154,24 +150,6 @@ def mixture(volumes: Sequence[FloatArray]) -> FloatArray:
         turned = [np.trace(np.roll(pairs, turn, axis=1)) for turn in range(1, 5)]
         mixtures.append(np.array(turned) / (np.trace(pairs) + 1e-6))
     return np.array(mixtures, np.float32)
-
-
-def in_parts(volumes: FloatArray, crops: Sequence[tuple[float, float]] = CROPS[:1]) -> FloatArray:
-    """Smooth volumes spatially and resample each temporal crop; (crops, V, 8, 12, 16, 16)."""
-    down, right = (
-        sum(weight * np.eye(size, k=k, dtype=np.float32) for k, weight in BLUR)
-        for size in volumes.shape[2:4]
-    )
-    blurred = right @ (down @ volumes.reshape(*volumes.shape[:3], -1)).reshape(volumes.shape)
-    times, weights = np.arange(NUM_TIMES), []
-    for start, end in crops:
-        positions = np.linspace(start, end, NUM_TIMES) * (NUM_TIMES - 1)
-        interpolation = np.maximum(1 - np.abs(positions[:, None] - times), 0)
-        weights.append(interpolation.reshape(NUM_PARTS, -1, NUM_TIMES).mean(axis=1))
-    table = np.concatenate(weights).astype(np.float32)
-    parts = table @ blurred.reshape(len(volumes), NUM_TIMES, -1)
-    shape = len(volumes), len(crops), NUM_PARTS, *volumes.shape[2:]
-    return np.ascontiguousarray(parts.reshape(shape).swapaxes(0, 1))
 
 
 def best_matches(

@@ -17,21 +17,19 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.features.motion_grid import MOTION, SHAPE
-from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray, IntArray, below
+from pipelines.features.motion_grid import MOTION, SHAPE, in_parts
+from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray, IntArray, below, unit
 from pipelines.labs.classifiers.calibration import best_factor
 from pipelines.labs.classifiers.familiarity import HeldOut, class_folds, least_familiarity
 from pipelines.labs.classifiers.feature_classifier import (
     Score,
     TrainingVideos,
     held_out_folds,
-    unit,
 )
 from pipelines.labs.classifiers.motion_match import (
     MOTION_MOVED,
     Compared,
     References,
-    in_parts,
     mixture,
     references_of,
     similarities,

@@ -10,9 +10,9 @@ from numpy.typing import NDArray
 
 from pipelines.features.appearance import ImageEncoder
 from pipelines.features.motion_volume import frame_size, open_motion
-from pipelines.io.arrays import Arrays, below
+from pipelines.io.arrays import Arrays, below, unit
 from pipelines.io.errors import ConfigError
-from pipelines.labs.classifiers.feature_classifier import Score, unit
+from pipelines.labs.classifiers.feature_classifier import Score
 from pipelines.labs.events.detector import ENCODER, EventDetector
 from pipelines.labs.features.step_features import step_motion
 from pipelines.labs.features.step_settings import STEP_SECONDS
@@ -56,6 +56,7 @@ class Events(Member):
         self.cutting = config.cutting
         encoder = ImageEncoder(config.encoder, "", config.num_heads, below(ENCODER, arrays))
         self.encoder = encoder if config.encoder else None
+        self.uses_onnx = bool(self.encoder or self.detector.video_network)
 
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
         if not self.detector.step_settings.uses_video:

@@ -2,10 +2,11 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from pipelines.features.network_config import NetworkConfig
 from pipelines.io.provenance import NAME, code_version
 from pipelines.labs.events.detector import EventDetector
 from pipelines.labs.inference.event_member import EventsConfig
-from pipelines.labs.inference.members import EncoderConfig, LooksConfig, MotionConfig, NetworkConfig
+from pipelines.labs.inference.members import EncoderConfig, LooksConfig, MotionConfig
 from pipelines.labs.inference.model import MemberConfig
 
 _FLOW = "histograms of optical flow (Farnebäck, 2003)"

@@ -9,6 +9,7 @@ import os
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -17,6 +18,8 @@ import numpy as np
 import safetensors.numpy
 from numpy.typing import NDArray
 
+from pipelines.features.encoder_names import MODEL_CONFIG
+from pipelines.features.network_config import NetworkConfig
 from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import write_bytes
 from pipelines.io.code_loading import allowing_backbone
@@ -28,10 +31,8 @@ from pipelines.io.upgrade.faulty_models import find_fault
 from pipelines.io.upgrade.formats import check_format, migrate
 from pipelines.io.upgrade.models import FOLDER_MIGRATIONS
 from pipelines.io.written_files import check_output
-from pipelines.labs.inference.embedders import load_embedder
-from pipelines.labs.inference.members import NetworkConfig
 from pipelines.labs.inference.model import DIGEST_LENGTH, Model, ModelConfig
-from pipelines.labs.inference.paths import MODEL_CONFIG, check_model
+from pipelines.labs.inference.paths import check_model
 from pipelines.labs.inference.student_member import StudentMember
 
 if TYPE_CHECKING:
@@ -41,36 +42,13 @@ CONFIG, WEIGHTS, CARD = MODEL_CONFIG, "model.safetensors", "README.md"
 ONNX = "model.onnx"  # default output of `motion export --format onnx`
 
 
-def load_model(path: str | Path, device: str | None = None, backbone: str | None = None) -> Model:
-    """Load a trained model, or one that only embeds.
-
-    Args:
-        path: A model folder, or a `model.pt` that is still in the project that trained it. These
-            have no classes, and only embed: "builtin", the folder that `motion pretrain` wrote,
-            and a published encoder such as "facebook/dinov2-small".
-        device: "cpu" or "cuda". Defaults to a GPU if one is available, including Apple's (MPS).
-        backbone: For a model with [your own backbone](own_code.md#a-backbone), its code as
-            `FILE.py:NAME`. The name that the model records is never run.
-
-    Raises:
-        ConfigError: If there is no model at `path`.
-        ContractError: If the model is damaged.
-        PipelineError: If its format is newer than this package.
-
-    Examples:
-        >>> model = load_model("results/mine_model")  # doctest: +SKIP
-        >>> model.predict("clip.mp4").probabilities  # doctest: +SKIP
-        {'kick': 0.93, 'punch': 0.07}
-        >>> load_model("builtin").embed(["a.mp4", "b.mp4"]).shape  # doctest: +SKIP
-        (2, 2432)
-    """
-    if embedder := load_embedder(slashed(path), device, backbone):
-        return embedder
+def read_model(path: str | Path, device: str | None = None, backbone: str | None = None) -> Model:
+    """Load a classifier or a detector; the arguments are those of `pipelines.load_model`."""
     folder = Path(path)
+    check_model(folder)
     if (folder / CONFIG).is_file():
         config, arrays = _read(folder)
     else:
-        check_model(folder)
         from pipelines.labs.inference.trained_run import read_run
 
         config, arrays = joined([read_run(folder)])
@@ -80,6 +58,7 @@ def load_model(path: str | Path, device: str | None = None, backbone: str | None
     with allowing_backbone(backbone, shapes):
         model = Model(config, arrays, device, fault and _refusal(folder, fault))
     model.folder = folder.absolute()
+    model.description = replace(model.description, name=slashed(path))
     return model
 
 
@@ -88,7 +67,7 @@ def student_of(model: Model, path: Path) -> tuple[Path, StudentMember]:
     if isinstance(model.members[0], StudentMember):
         return path, model.members[0]
     folder = path.parent / f"{path.name.removesuffix('_model')}_student"
-    member = load_model(folder).members[0] if (folder / CONFIG).is_file() else None
+    member = read_model(folder).members[0] if (folder / CONFIG).is_file() else None
     digest = model.config.weights_sha256
     if isinstance(member, StudentMember) and member.config.teacher_sha256 == digest:
         return folder, member

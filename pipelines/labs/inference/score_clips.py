@@ -8,12 +8,13 @@ from statistics import fmean
 import pandas as pd
 from sklearn.metrics import precision_recall_fscore_support
 
+from pipelines.features.encoder import Unusable
 from pipelines.features.evaluation.metrics import score_tests
 from pipelines.io.errors import DatasetError, MachineError, listed
 from pipelines.io.progress import Progress
 from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.datasets.clip_labels import LabelledClip
-from pipelines.labs.inference.model import Model, Prediction, Unusable
+from pipelines.labs.inference.model import Model, Prediction
 from pipelines.labs.inference.predict_videos import class_table
 from pipelines.labs.inference.training_clips import clip_digests, find_converted_copies
 

@@ -16,7 +16,7 @@ from pipelines.labs.features.step_source import StepSource, video_digest
 from pipelines.labs.features.step_store import Digests, StoredSteps, problem_of
 from pipelines.labs.inference.event_member import Events
 from pipelines.labs.inference.model import Model
-from pipelines.labs.inference.model_folder import load_model
+from pipelines.labs.inference.model_folder import read_model
 from pipelines.labs.observations.independence import Units
 from pipelines.labs.observations.validation import Validation
 from pipelines.labs.tracks.track_reading import read_tracks
@@ -32,7 +32,7 @@ class SearchRecording(Arguments):
 
 def main(args: SearchRecording) -> None:
     """Write a recording's detections, or the error if it is unusable, so that the run goes on."""
-    ensemble = load_model(args.model.parent, "cpu")
+    ensemble = read_model(args.model.parent, "cpu")
     ensemble.check_can_detect()
     (model,) = ensemble.members
     assert isinstance(model, Events)

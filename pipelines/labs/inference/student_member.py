@@ -7,11 +7,12 @@ from pathlib import Path
 import msgspec
 import numpy as np
 
+from pipelines.features.windows import Part
 from pipelines.io.arrays import Arrays, IntArray
 from pipelines.labs.classifiers.feature_classifier import Score
 from pipelines.labs.features import frame_pairs
 from pipelines.labs.features.frame_pairs import PAIR_RATE, PAIR_SECONDS, Frame, read_frames
-from pipelines.labs.inference.members import Member, Part
+from pipelines.labs.inference.members import Member
 from pipelines.models.onnx_runtime import open_session
 from pipelines.video.decoding import DeferredFrame, FrameArray, VideoReader
 from pipelines.video.frame_times import frame_times
@@ -115,6 +116,8 @@ def read_pairs(path: Path, has_timed_pairs: bool, num_pairs: int = NUM_PAIRS) ->
 
 
 class StudentMember(Member):
+    uses_onnx = True
+
     def __init__(self, config: StudentConfig, arrays: Arrays) -> None:
         self.config, self.graph = config, arrays[GRAPH].tobytes()
         self._session = open_session(self.graph, {})

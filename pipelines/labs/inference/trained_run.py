@@ -22,8 +22,10 @@ import pandas as pd
 from msgspec.structs import replace
 
 from pipelines.features.appearance import read_encoder
+from pipelines.features.encoder_names import predictions_of
 from pipelines.features.evaluation.metrics import TestScore, score_tests
 from pipelines.features.motion_volume import frame_size
+from pipelines.features.network_config import NetworkConfig
 from pipelines.io.arrays import Arrays, below
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.file_identity import file_digest
@@ -39,12 +41,10 @@ from pipelines.labs.inference.members import (
     EncoderConfig,
     LooksConfig,
     MotionConfig,
-    NetworkConfig,
     uses_motion_crop,
 )
 from pipelines.labs.inference.methods_paragraph import describe_classifier
 from pipelines.labs.inference.model import MemberConfig
-from pipelines.labs.inference.paths import predictions_of
 from pipelines.models.encoder_files import EncoderInput, architecture, licence, weights_digest
 from pipelines.papers.evaluation.prediction_store import read_class_names, read_predictions
 from pipelines.settings.clips import ClipConfig, FramesConfig

@@ -45,7 +45,7 @@ from pipelines.labs.features.step_source import StepSource
 from pipelines.labs.features.step_store import StoredSteps
 from pipelines.labs.features.step_supply import StepSupply, results_of
 from pipelines.labs.inference.event_member import Events
-from pipelines.labs.inference.model_folder import load_model
+from pipelines.labs.inference.model_folder import read_model
 from pipelines.labs.labelling.local_server import Handler, as_json, decoded, serve
 from pipelines.labs.studies.study_time import review_times
 from pipelines.labs.tracks.crops import by_subject, required_tracks
@@ -292,7 +292,7 @@ def ask_handlers(asking: Asking) -> dict[str, Handler]:
 def prepare(model_path: Path, options: CsvOptions, label: str = "") -> Asking:
     """Load the model and list a dataset's recordings; an empty `label` means the rarest class."""
     root = Path(options.root)
-    ensemble = load_model(model_path, "cpu")
+    ensemble = read_model(model_path, "cpu")
     ensemble.check_can_detect()
     model = next((member for member in ensemble.members if isinstance(member, Events)), None)
     if model is None:

@@ -44,7 +44,7 @@ def test_the_metrics_are_those_of_scikit_learn(add, folder, motion, monkeypatch,
         shares = dict(zip(CLASSES, rng.dirichlet([1, 1, 1]), strict=True))
         is_rejected = rng.random() < rejected_share
         return Prediction(
-            video, max(shares, key=shares.get), shares, np.ones(1), is_unfamiliar=is_rejected
+            video, np.ones(1), max(shares, key=shares.get), shares, is_unfamiliar=is_rejected
         )
 
     monkeypatch.setattr(

@@ -11,9 +11,10 @@ from msgspec.structs import replace
 
 from pipelines import find_events
 from pipelines.cli import main
+from pipelines.features.encoder import Unusable
 from pipelines.io.errors import ConfigError, UnreadableVideoError
 from pipelines.io.threads import num_processors
-from pipelines.labs.inference.model import Model, Unusable
+from pipelines.labs.inference.model import Model
 from tests.unit.labs.inference.conftest import CLASSES, build_parts
 
 

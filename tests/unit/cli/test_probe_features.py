@@ -9,6 +9,7 @@ import pytest
 from pipelines import evaluate, load_model
 from pipelines.cli import probe_clips, probe_features
 from pipelines.cli.main import build_parser, main
+from pipelines.features.network_encoder import load_network
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.io.file_identity import file_digest
 from pipelines.models.heads import build_classifier
@@ -44,6 +45,10 @@ def pretrain_on(*paths):
     )
 
 
+def other_as_builtin():
+    return load_network("builtin", Path("other/model.pt"), None, None)
+
+
 def scored_groups(evaluation):
     return {*evaluation.predictions["group"]}
 
@@ -56,7 +61,7 @@ def project(tmp_path, make_video, monkeypatch):
         make_video(Path("clips", name), num_frames=24, seed=seed)
     write_network("net", seed=1)
     write_network("other", seed=2)
-    monkeypatch.setattr(probe_features, "load_builtin", lambda: load_model("other"))
+    monkeypatch.setattr(probe_features, "Builtin", other_as_builtin)
 
 
 def test_all_features_are_scored_on_the_same_folds(make_video, capsys):
@@ -149,7 +154,7 @@ def test_the_users_split_is_followed_without_a_record_or_a_download(monkeypatch)
     def offline():
         raise ConfigError("no connection")
 
-    monkeypatch.setattr(probe_features, "load_builtin", offline)
+    monkeypatch.setattr(probe_features, "Builtin", offline)
     rows = [f"{n},{n[0]},{n[2:6]},{'test' if 'day3' in n else 'train'}" for n in CLIPS]
     Path("clips/annotations.csv").write_text("\n".join(["video,label,group,split1", *rows]))
     Path("clips", CLIPS[0]).write_text("damaged")

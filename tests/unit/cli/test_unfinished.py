@@ -59,7 +59,7 @@ def test_an_interrupted_command_resumes(motion, videos, judged, command, options
 def test_results_of_changed_files_and_other_options_are_forgotten(tmp_path):
     (tmp_path / "a.avi").write_text("a")
     video = str(tmp_path / "a.avi")
-    found = Prediction(video, "kick", {"kick": 0.1 + 0.2, "ü": 1e-9}, np.float32([0.6, -0.8]))
+    found = Prediction(video, np.float32([0.6, -0.8]), "kick", {"kick": 0.1 + 0.2, "ü": 1e-9})
 
     def known(**about):
         with suppress(KeyboardInterrupt), Unfinished(tmp_path / "x.csv", Prediction) as unfinished:

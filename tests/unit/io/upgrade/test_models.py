@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 import safetensors.numpy
 
+from pipelines import load_model
 from pipelines.features.motion_grid import SHAPE
 from pipelines.io.file_identity import file_digest
 from pipelines.io.upgrade import models
@@ -22,7 +23,7 @@ from pipelines.labs.events.video_scorer import VideoScorer
 from pipelines.labs.features.step_settings import StepSettings
 from pipelines.labs.inference.members import MotionConfig
 from pipelines.labs.inference.model import MemberConfig, ModelConfig
-from pipelines.labs.inference.model_folder import check_model_output, load_model, write_model
+from pipelines.labs.inference.model_folder import check_model_output, write_model
 from pipelines.labs.inference.student_member import StudentConfig
 
 VOLUMES = np.random.default_rng(0).random((2, *SHAPE), np.float32)

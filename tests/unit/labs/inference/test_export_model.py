@@ -7,9 +7,9 @@ import onnx
 import onnxruntime
 import pytest
 
+from pipelines.features.windows import Window
 from pipelines.labs.inference.export_model import measured_speed
 from pipelines.labs.inference.export_onnx import export_onnx
-from pipelines.labs.inference.members import Window
 from pipelines.labs.inference.model_folder import is_exported_onnx
 from pipelines.video.decoding import VideoReader
 from pipelines.video.frame_store import JpegFrames

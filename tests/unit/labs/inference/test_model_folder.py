@@ -1,6 +1,7 @@
 import pytest
 
 from pipelines import load_model
+from pipelines.features.encoder_names import only_embeds
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.provenance import written_by
 from pipelines.labs.inference.model_folder import (
@@ -10,7 +11,6 @@ from pipelines.labs.inference.model_folder import (
     check_model_output,
     write_model,
 )
-from pipelines.labs.inference.paths import only_embeds
 from tests.unit.labs.inference.conftest import build_model, build_parts
 
 

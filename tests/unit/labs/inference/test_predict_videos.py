@@ -1,3 +1,4 @@
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -5,22 +6,26 @@ import pandas as pd
 import pytest
 
 from pipelines import find_events
+from pipelines.features.table_store import open_tables, write_embeddings
 from pipelines.io.errors import ConfigError
 from pipelines.labs.inference.model import Prediction
 from pipelines.labs.inference.predict_videos import (
     class_table,
     read_results,
     write_class_table,
-    write_results,
 )
 from tests.films import greys, write_film
-from tests.unit.labs.inference.conftest import CLASSES, build_model
+from tests.unit.labs.inference.conftest import CLASSES
+
+
+def read_all(path):
+    return [row for table in open_tables(path) for row in read_results(table.path)]
 
 
 def prediction(video, *probabilities, **part):
     values = dict(zip(CLASSES, map(float, np.float32(probabilities)), strict=True))
     embedding = np.float32([0.6, 0.8])
-    return Prediction(video, max(values, key=values.get), values, embedding, **part)
+    return Prediction(video, embedding, max(values, key=values.get), values, **part)
 
 
 ROWS = [prediction("a, b.avi", 0.7, 0.1, 0.2), prediction("ü.avi", 0.1, 0.2, 0.7)]
@@ -42,13 +47,13 @@ def test_an_unfamiliar_video_has_a_remark_and_no_class(tmp_path, model):
     rows = [ROWS[0], prediction("new.avi", 0.1, 0.8, 0.1, is_unfamiliar=True)]
 
     write_class_table(tmp_path / "found.csv", class_table(rows))
-    write_results(tmp_path / "all.parquet", rows, model, {})
+    write_embeddings(tmp_path / "all.parquet", rows, model.description, {})
 
     table = pd.read_csv(tmp_path / "found.csv", keep_default_na=False)
     assert table["predicted"].tolist() == ["kick", ""]
     assert table["probability"][1] == ""
     assert table["remark"].tolist() == ["", rows[1].remark]
-    assert read_results(tmp_path / "all.parquet") == rows
+    assert read_all(tmp_path / "all.parquet") == rows
 
 
 def test_a_table_with_corrections_is_kept(tmp_path):
@@ -73,11 +78,11 @@ def test_results_are_found_from_another_folder(tmp_path, model, monkeypatch):
     (tmp_path / "there").mkdir()
     monkeypatch.chdir(tmp_path / "here")
     parts = [prediction("a.avi", 0.7, 0.1, 0.2, start=0.0, end=1.0), *ROWS]
-    write_results(tmp_path / "all.parquet", parts, model, {})
+    write_embeddings(tmp_path / "all.parquet", parts, model.description, {})
 
-    assert read_results(tmp_path / "all.parquet", model) == parts
+    assert read_all(tmp_path / "all.parquet") == parts
     monkeypatch.chdir(tmp_path / "there")
-    found = read_results(tmp_path / "all.parquet")
+    found = read_all(tmp_path / "all.parquet")
     assert [Path(row.video).resolve() for row in found] == [
         tmp_path / "here" / row.video for row in parts
     ]
@@ -88,40 +93,45 @@ def test_results_are_found_where_their_folder_has_moved(tmp_path, model, monkeyp
     (tmp_path / "old").mkdir()
     monkeypatch.chdir(tmp_path / "old")
     Path("a.avi").touch()
-    write_results(Path("all.parquet"), [prediction("a.avi", 0.7, 0.1, 0.2)], model, {})
+    write_embeddings(
+        Path("all.parquet"), [prediction("a.avi", 0.7, 0.1, 0.2)], model.description, {}
+    )
 
     (tmp_path / "old").rename(tmp_path / "new")
     monkeypatch.chdir(tmp_path / "new")
 
-    assert [row.video for row in read_results(Path("all.parquet"))] == ["a.avi"]
+    assert [row.video for row in read_all(Path("all.parquet"))] == ["a.avi"]
 
 
 def test_of_two_sets_of_shards_the_tables_is_read(tmp_path, model):
     folder = tmp_path / "pool"
     for number, row in enumerate(ROWS):
-        write_results(folder / f"shard-000{number}-of-0002.parquet", [row], model, {})
-    write_results(folder / "shard-0000-of-0001.parquet", ROWS[:1], model, {})
+        write_embeddings(
+            folder / f"shard-000{number}-of-0002.parquet", [row], model.description, {}
+        )
+    write_embeddings(folder / "shard-0000-of-0001.parquet", ROWS[:1], model.description, {})
 
     with pytest.raises(ConfigError, match="of-0001"):
-        read_results(folder)
+        read_all(folder)
     write_class_table(tmp_path / "pool.csv", class_table(ROWS))
-    assert read_results(folder) == ROWS
+    assert read_all(folder) == ROWS
 
 
 def test_metadata_files_of_macos_are_no_shards(tmp_path, model):
-    write_results(tmp_path / "shard-0000-of-0001.parquet", ROWS, model, {})
+    write_embeddings(tmp_path / "shard-0000-of-0001.parquet", ROWS, model.description, {})
     (tmp_path / "._shard-0000-of-0001.parquet").write_bytes(bytes(4096))
 
-    assert read_results(tmp_path) == ROWS
+    assert read_all(tmp_path) == ROWS
 
 
 def test_embeddings_of_another_model_are_refused(tmp_path, model):
-    write_results(tmp_path / "all.parquet", ROWS, model, {})
-    other = build_model()
-    other.config = type(model.config)(CLASSES, 1.0, model.config.members, "another")
+    write_embeddings(tmp_path / "all.parquet", ROWS, model.description, {})
+    (table,) = open_tables(tmp_path / "all.parquet")
 
-    with pytest.raises(ConfigError):
-        read_results(tmp_path / "all.parquet", other)
+    table.check_encoder(replace(model.description, name="moved"))
+    for change in ({"digest": "another"}, {"settings": {"members": []}}):
+        with pytest.raises(ConfigError):
+            table.check_encoder(replace(model.description, **change))
 
 
 def test_a_classifier_without_background_finds_no_events(tmp_path, model):

@@ -10,12 +10,12 @@ import pytest
 
 from pipelines import find_events, load_model
 from pipelines.features.appearance import AppearanceEncoder, ImageEncoder
+from pipelines.features.builtin import DINOV2
 from pipelines.features.fetch_encoder import download_weights, read_weights
+from pipelines.features.motion_grid import in_parts
 from pipelines.features.motion_volume import read_motion
 from pipelines.io.errors import ConfigError
 from pipelines.labs.classifiers.linear_probe import pool_features
-from pipelines.labs.classifiers.motion_match import in_parts
-from pipelines.labs.inference.builtin import DINOV2
 from pipelines.labs.inference.paths import split_model
 from tests.searches import motion as run
 
@@ -58,10 +58,22 @@ def test_a_still_video_has_a_unit_vector(builtin):
 
 
 def test_it_neither_classifies_nor_detects(builtin, videos):
-    with pytest.raises(ConfigError, match="motion train"):
-        builtin.predict(videos)
-    with pytest.raises(ConfigError, match="motion train"):
-        find_events("builtin", videos)
+    assert not hasattr(builtin, "predict")
+    for model in ("builtin", builtin):
+        with pytest.raises(ConfigError, match="motion train"):
+            find_events(model, videos)
+
+
+@pytest.mark.slow
+def test_it_imports_nothing_of_labs_or_papers(videos):
+    code = f"""
+import sys
+sys.modules |= dict.fromkeys(["pipelines.labs", "pipelines.papers"])
+from pipelines import load_model
+print(len(load_model("builtin").embed({str(videos)!r})))
+"""
+
+    assert int(subprocess.check_output([sys.executable, "-c", code])) == len([*videos.iterdir()])
 
 
 @pytest.mark.slow
@@ -77,8 +89,9 @@ main(build_parser().parse_args(["search", "copy.avi", "--in", "all.parquet", "-n
 
     printed = subprocess.check_output([sys.executable, "-c", code], cwd=tmp_path, text=True)
 
-    stored = np.stack(pd.read_parquet(tmp_path / "all.parquet")["embedding"])
-    np.testing.assert_array_equal(stored, builtin.embed(videos))
+    table = pd.read_parquet(tmp_path / "all.parquet")
+    assert {*table}.isdisjoint(["predicted", "probabilities"])
+    np.testing.assert_array_equal(np.stack(table["embedding"]), builtin.embed(videos))
     assert "2.avi" in printed
 
 

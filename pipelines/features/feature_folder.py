@@ -14,7 +14,9 @@ from typing import Any
 
 import numpy as np
 
+from pipelines.features.encoder import Encoder, usable
 from pipelines.features.video_versions import video_digest
+from pipelines.features.windows import num_parts
 from pipelines.io.arrays import FloatArray
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import (
@@ -29,7 +31,6 @@ from pipelines.io.system import absolute, relative
 from pipelines.io.upgrade.formats import MALFORMED, migrate_json
 from pipelines.io.user_cache import is_writable
 from pipelines.io.written_files import check_output, has_signature, origin_of, write_files
-from pipelines.labs.inference.model import Model, num_parts, usable
 
 log = logging.getLogger(__name__)
 
@@ -56,13 +57,13 @@ def array_names(videos: Sequence[str], arguments: Sequence[str]) -> dict[str, st
 
 
 def write_features(
-    folder: Path, names: Mapping[str, str], model: Model, every: float, shown: float | None
+    folder: Path, names: Mapping[str, str], encoder: Encoder[Any], every: float, shown: float | None
 ) -> int:
     """Write each video's feature array if missing or outdated; return how many videos have one."""
     settings = {
-        "model": model.config.weights_sha256,
+        "model": encoder.description.digest,
         "every_seconds": every,
-        "window_seconds": max(every, shown or model.config.clip_seconds),
+        "window_seconds": max(every, shown or encoder.window_seconds),
     }
     _check_settings(folder, settings)
     origins = {video: {**settings, "digest": video_digest(video)} for video in names}
@@ -77,7 +78,7 @@ def write_features(
         for video in pending:
             path, rows = folder / names[video], []
             try:
-                for result in model.results([video], every, shown):
+                for result in encoder.results([video], every, shown):
                     rows.append(usable(result).embedding)
                     progress.advance()
             except (*RECORDING_ERRORS, MachineError) as error:
@@ -88,7 +89,10 @@ def write_features(
                 continue
             # Check again: another command may have written to the folder meanwhile.
             _check_settings(folder, settings)
-            write_text(folder / SETTINGS, _describe(settings, every, len(rows[0])))
+            write_text(
+                folder / SETTINGS,
+                _describe(encoder.description.as_record() | settings, every, len(rows[0])),
+            )
             write_files({path: _as_npy(rows)}, {path: origins[video] | _locations(video, path)})
     for problem in problems:
         log.warning("skipped, %s", problem)

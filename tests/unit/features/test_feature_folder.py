@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 
 from pipelines import load_model
+from pipelines.features import feature_folder
+from pipelines.features.network_encoder import Checkpoint, NetworkEncoder
+from pipelines.features.windows import Part, Window
 from pipelines.io.errors import ConfigError, MachineError
 from pipelines.io.upgrade.formats import NewerFormatError
-from pipelines.labs.inference import feature_folder
-from pipelines.labs.inference.members import Part, Window
-from pipelines.labs.inference.networks import PretrainedNetwork
 from tests.searches import motion as run
 from tests.unit.labs.inference.conftest import build_parts
 
@@ -126,11 +126,14 @@ def test_a_table_needs_the_suffix_parquet(name):
 @pytest.mark.parametrize(("seconds", "num_clips"), [(0.5, 1), (1.0, 1), (1.5, 2), (60, 3)])
 def test_a_pretrained_network_gets_only_the_clips_that_fit_into_a_window(seconds, num_clips):
     config, arrays = build_parts()
-    weights = {name.removeprefix("0."): array for name, array in arrays.items()}
-    member, sizes = PretrainedNetwork(config.members[0], 3, weights, "cpu"), []
-    member._score_clips = lambda clips: sizes.append(len(clips))
-    frames = [member.to_buffered(np.zeros((24, 32, 3), np.uint8))] * round(6 * seconds)
+    weights = {
+        name.removeprefix("0."): array for name, array in arrays.items() if "0.fc." not in name
+    }
+    checkpoint, sizes = Checkpoint(Path(), 0, "cpu", None), []
+    encoder = NetworkEncoder("", "", config.members[0], weights, checkpoint)
+    encoder._encode_clips = lambda clips: sizes.append(len(clips))
+    frames = [encoder.backbone.to_buffered(np.zeros((24, 32, 3), np.uint8))] * round(6 * seconds)
 
-    member.score_part(Part(frames, 6.0, Path(), Window(0, 0.2, 0, seconds)))
+    encoder.encode_window([Part(frames, 6.0, Path(), Window(0, 0.2, 0, seconds))])
 
     assert sizes == [num_clips]

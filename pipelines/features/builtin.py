@@ -4,6 +4,7 @@ A vector has two halves of equal length: flow histograms on a space-time grid, a
 of DINOv2's patch features. Nothing is centred, so a vector depends on its video alone.
 """
 
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -11,38 +12,67 @@ import numpy as np
 import safetensors.numpy
 from numpy.typing import NDArray
 
-from pipelines.features.appearance import NUM_FRAMES
+from pipelines.features.appearance import (
+    NUM_FRAMES,
+    AppearanceEncoder,
+    ImageEncoder,
+    join_statistics,
+    pool_statistics,
+    tap_frames,
+)
+from pipelines.features.encoder import Encoder
+from pipelines.features.encoder_description import Description
+from pipelines.features.encoder_names import BUILTIN
 from pipelines.features.fetch_encoder import download_weights, read_weights
-from pipelines.features.motion_grid import MOTION, NUM_DIRECTIONS, SHAPE
-from pipelines.io.arrays import Arrays, FloatArray
+from pipelines.features.frame_sources import AppearanceSource, MotionSource
+from pipelines.features.motion_grid import MOTION, NUM_DIRECTIONS, in_parts
+from pipelines.features.motion_volume import frame_size, motion_volume, usual_fps, volume_of
+from pipelines.features.windows import Part
+from pipelines.io.arrays import Arrays, FloatArray, unit
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.file_identity import digest_of, sampled_digest
 from pipelines.io.user_cache import cache_folder
-from pipelines.labs.classifiers.feature_classifier import Score, unit
-from pipelines.labs.classifiers.motion_match import in_parts
-from pipelines.labs.inference.members import ENCODER, LooksConfig, LooksMember, Motion, MotionConfig
 from pipelines.models import dinov2_int8
 from pipelines.models.encoder_files import read_config
 from pipelines.models.hub import REVISIONS
+from pipelines.settings.values import MOTION_HEIGHT
 
 # Stored embeddings carry this digest. If the vectors ever change, they need a new model name.
 DIGEST = digest_of(b"builtin")
 DINOV2 = "facebook/dinov2-small"
-MOTION_CONFIG = MotionConfig("builtin")
-NUM_STATISTICS = 5  # Number of statistics of DINOv2's patch features; see `pool_features`.
 # Time bins, rows and columns of the flow histograms.
 GRID = (4, 4, 4)
+# The length of each half, so that both weigh the same in a dot product.
+HALF_LENGTH = np.sqrt(np.float32(0.5))
 
 
-class FlowHistograms(Motion):
-    """The motion half of the `builtin` embedding. It has no classifier."""
+class Builtin(Encoder):
+    description = Description(BUILTIN, DIGEST)
+    uses_onnx = True
 
     def __init__(self) -> None:
-        self._config = MOTION_CONFIG
+        self._motion = MotionSource(frame_size(MOTION_HEIGHT))
+        self._appearance = AppearanceSource(AppearanceEncoder(_load_dinov2()))
+        self.sources = self._motion, self._appearance
 
-    def score_features(self, features: NDArray[np.floating]) -> Score:
-        return Score(np.ones(1, np.float32), flow_vector(features.reshape(SHAPE)))
+    def encode(self, path: Path) -> FloatArray:
+        """Compute motion and appearance in one pass, since decoding large frames is slow."""
+        with self._motion.open(path) as reader:
+            sample = tap_frames(reader)
+            volume = motion_volume(reader, usual_fps(reader.fps))
+        return _join_halves(volume, self._appearance.encoder.encode(sample.frames))
+
+    def encode_window(self, parts: Sequence[Part]) -> FloatArray:
+        motion, appearance = parts
+        volume = volume_of(self._motion.window_motion(motion))
+        return _join_halves(volume, self._appearance.window_features(appearance))
+
+
+def _join_halves(volume: FloatArray, patches: NDArray[np.float16]) -> FloatArray:
+    halves = flow_vector(volume), join_statistics(pool_statistics(patches, NUM_FRAMES))
+    # Normalise again, since a still video's motion half is zero.
+    return unit(HALF_LENGTH * np.concatenate(halves))
 
 
 def flow_vector(volume: NDArray[np.floating]) -> FloatArray:
@@ -52,8 +82,7 @@ def flow_vector(volume: NDArray[np.floating]) -> FloatArray:
     return unit(np.sqrt(flow.reshape(*blocks, NUM_DIRECTIONS).sum(axis=(1, 3, 5))).ravel())
 
 
-def load_appearance() -> tuple[LooksConfig, LooksMember]:
-    """Load the appearance half of the `builtin` embedding: pooled, uncentred DINOv2 features."""
+def _load_dinov2() -> ImageEncoder:
     try:
         weights = _quantised(download_weights(DINOV2))
     except OSError as error:
@@ -62,12 +91,7 @@ def load_appearance() -> tuple[LooksConfig, LooksMember]:
             f"Offline, run `hf download {DINOV2} --revision {REVISIONS[DINOV2]}` "
             "elsewhere, and copy ~/.cache/huggingface (or $HF_HOME) to this machine"
         ) from error
-    config = LooksConfig(DINOV2, read_config(DINOV2)["num_attention_heads"])
-    zeros = np.zeros((1, NUM_STATISTICS * len(weights["layernorm.weight"])), np.float32)
-    probe = {"mean": zeros[0], "weights": zeros, "bias": zeros[:, 0]}
-    encoder = {f"{ENCODER}{name}": array for name, array in weights.items()}
-    arrays = {**probe, **encoder, "num_frames": np.array([NUM_FRAMES])}
-    return config, LooksMember(config, 1, arrays)
+    return ImageEncoder(DINOV2, "", read_config(DINOV2)["num_attention_heads"], weights)
 
 
 def _quantised(published: Path) -> Arrays:

@@ -1,0 +1,81 @@
+"""Expand the paths that a user gives into videos."""
+
+import glob
+import logging
+import os
+from collections import Counter
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from pipelines.io.errors import ConfigError
+from pipelines.io.system import IS_WINDOWS, slashed
+from pipelines.video.frame_folders import frames_in
+from pipelines.video.pause_setting import PAUSES_FILE
+from pipelines.video.video_files import describe_ignored_files, find_video_files, is_overlay
+
+log = logging.getLogger(__name__)
+
+
+class FolderContent(NamedTuple):
+    recordings: list[Path]
+    companions: list[Path]  # Other files that belong there, and are not reported as ignored.
+
+
+def _with_tables(folder: Path, videos: list[Path]) -> FolderContent:
+    return FolderContent(videos, [*folder.glob("*.csv")])
+
+
+def list_videos(
+    paths: Sequence[str],
+    complete: Callable[[Path, list[Path]], FolderContent] = _with_tables,
+    kind: str = "videos",
+) -> list[str]:
+    """Expand folders into the videos that they contain, each once; check that files exist.
+
+    `complete` returns the content of a folder, given its videos.
+    """
+    videos: list[str] = []
+    remarks = []
+    paths = existing_paths(paths)
+    # Count the file stems, to recognise a tracker's overlay video beside its original.
+    stems = Counter(Path(path).stem.lower() for path in paths)
+    for path in paths:
+        if Path(path).is_dir():
+            in_folder = [Path(path) / file.path for file in find_video_files(Path(path))]
+            if not in_folder and frames_in(Path(path)):
+                videos.append(path)
+                continue
+            recordings, expected = complete(Path(path), in_folder)
+            videos += map(str, recordings)
+            expected += {recording.with_name(PAUSES_FILE) for recording in recordings}
+            remarks.append(describe_ignored_files(Path(path), expected=expected))
+        elif len(paths) > 1 and is_overlay(path, stems):
+            remarks.append(f"skipped {path}, a tracker's rendering of another video")
+        else:
+            videos.append(path)
+    for line in filter(None, remarks):
+        log.warning("%s", line)
+    if not videos:
+        raise ConfigError(f"expected {kind} in {', '.join(paths)}, found none")
+    # A video may be named on its own and through its folder, or by different paths.
+    by_location: dict[str, str] = {}
+    for video in videos:
+        location = Path(video).parent.resolve() / Path(video).name
+        by_location.setdefault(os.path.normcase(location), slashed(video))
+    return [*by_location.values()]
+
+
+def existing_paths(paths: Sequence[str]) -> list[str]:
+    """Check that files and folders exist, and expand wildcards on Windows."""
+    if IS_WINDOWS:  # Windows shells don't expand patterns such as *.mp4.
+        paths = [name for path in paths for name in _matches(path)]
+    for path in paths:
+        if not Path(path).exists():
+            raise ConfigError(f"{path}: no such file or folder")
+    return [*paths]
+
+
+def _matches(pattern: str) -> list[str]:
+    names = sorted(glob.glob(pattern.replace("[", "[[]")))  # noqa: PTH207 - it may be absolute
+    return names or [pattern]

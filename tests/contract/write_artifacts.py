@@ -223,7 +223,6 @@ Other files:
 - `results/former/` holds [replaced networks](reruns.md#former-networks). `.NAME.inputs` or
   `.NAME.digest` beside an expensive file identifies the content that it was made from.
   `results/settings/forced_*/` records [what was forced](reruns.md#compute-anyway).
-- `results/.{target}_scores.json` holds the previous scores, which the report shows for comparison.
 - `history.csv`, `steps.csv`, `tensorboard/` and `batch.png` beside a training's history are its
   [live curves and its first batch](figures.md#training-curves).
 - `checkpoints/` beside a pretraining's model holds

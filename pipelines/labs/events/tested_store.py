@@ -23,8 +23,8 @@ class _Row(NamedTuple):
     """Annotated events in recordings, and the events detected in cross-validation.
 
     Each recording is scored by a model that was not trained on it, and its rows are contiguous. The
-    file's stamp (metadata) also has these JSON entries: `track_use`, the track files and keypoints
-    that were used; `variants`, the scores of the detectors with and without the video network;
+    file's stamp (metadata) also has these JSON entries: `track_use`, the keypoints left out and the
+    tracking faults; `variants`, the scores of the detectors with and without the video network;
     `training_digests`, a hash of each training recording; `reviewed`, the recordings whose
     annotations are corrected detections; `num_answers`, the number of answers to `motion ask`; and
     `records_format`, the version number of these entries.
@@ -100,7 +100,7 @@ def read_tested(path: Path) -> list[Tested]:
 
 
 class TrackUse(msgspec.Struct):
-    lines: Sequence[str] = ()  # Report lines on the track files and keypoints used or left out.
+    lines: Sequence[str] = ()  # Report lines on the keypoints left out and on tracking faults.
     landmarks: Sequence[str] = ()
 
 

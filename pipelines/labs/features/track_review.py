@@ -108,14 +108,27 @@ def review_tracks(
     remarks, unusable = _check_visibility(visibility, names, training)
     is_static = survey.static_keypoints()
     if stuck := [name for name in is_static if is_static[name] and name not in steps.landmarks]:
-        remarks.append(describe_stuck(stuck))
+        remarks.append(_describe_stuck(stuck))
     elif training and not unusable:
         remarks += _differences(survey, steps, training)
     if training:
         remarks += _on_noise(survey, steps, training)
-    remarks += describe_false_poses(survey, video, steps)
+    remarks += _describe_false_poses(survey, video, steps)
     has_usable = is_each and len(unusable) < len(by_animal)
     return TrackReview([f"{tracks}: {text}" for text in remarks], unusable, has_usable)
+
+
+def review_training_tracks(
+    root: Path, recordings: Sequence[Recording], steps: StepSettings
+) -> Iterator[str]:
+    """Name the keypoints that a training leaves out, and the tracking faults in its recordings."""
+    choice = choose_keypoints(root, recordings)
+    for reason, names in _by_reason(choice.left_out.items()).items():
+        yield f"Keypoints left out: {listed(names, 30)} ({reason})"
+    for path, survey in choice.surveys.items():
+        if stuck := [*filter(survey.static_keypoints().get, choice.keypoints.names)]:
+            yield f"{path}: {_describe_stuck(stuck)}"
+        yield from (f"{path}: {text}" for text in _describe_false_poses(survey, root / path, steps))
 
 
 def _check_visibility(
@@ -154,7 +167,7 @@ def _on_noise(survey: Survey, steps: StepSettings, training: TrainingTracks) -> 
             differences[subject] = "noisier"
         elif is_far_smoother(jitter, training.jitter):
             differences[subject] = "smoother"
-    for difference, subjects in by_reason(differences.items()).items():
+    for difference, subjects in _by_reason(differences.items()).items():
         whose = f" of {listed(subjects)}" if len(subjects) < len(by_animal) else ""
         yield (
             f"the tracks{whose} are far {difference} than those in training, which can change the "
@@ -163,7 +176,7 @@ def _on_noise(survey: Survey, steps: StepSettings, training: TrainingTracks) -> 
         )
 
 
-def describe_false_poses(survey: Survey, video: Path, steps: StepSettings) -> Iterator[str]:
+def _describe_false_poses(survey: Survey, video: Path, steps: StepSettings) -> Iterator[str]:
     """Warn of long intervals in which the tracker has probably lost an animal without saying so."""
     names = steps.keypoints.names
     if not names or not {*names} <= {*survey.header.skeleton.names}:
@@ -194,7 +207,7 @@ def _describe_runs(runs: Sequence[Run], survey: Survey, video: Path) -> str:
     return f"for {seconds:.0f} s, first at {runs[0][0] * sample_seconds:.0f} s"
 
 
-def describe_stuck(names: Sequence[str]) -> str:
+def _describe_stuck(names: Sequence[str]) -> str:
     return f"{listed(names)} stays in place while the animal moves, but counts as part of it"
 
 
@@ -233,7 +246,7 @@ def _differences(survey: Survey, steps: StepSettings, training: TrainingTracks) 
         yield f"the tracks are in {unit or 'px'}, unlike those in training; the events may be wrong"
 
 
-def by_reason(pairs: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
+def _by_reason(pairs: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
     names: dict[str, list[str]] = {}
     for name, reason in pairs:
         names.setdefault(reason, []).append(name)

@@ -21,7 +21,6 @@ from pipelines.labs.classifiers.calibration import stated_percent
 from pipelines.labs.classifiers.unlabelled_clips import UnlabelledUse, protocol_text
 from pipelines.labs.student.comparison import StudentComparison
 from pipelines.labs.web_pages import TEMPLATES, findings
-from pipelines.labs.web_pages.previous_score import Score, since_last_time
 from pipelines.papers.evaluation.prediction_store import read_class_names, read_predictions
 from pipelines.papers.tables.compare_methods import Compared, MethodConfig, read_comparison
 from pipelines.papers.tables.publication import leak_notes
@@ -99,8 +98,6 @@ def main(args: BuildPage) -> None:
     content["student"] = args.student and msgspec.json.decode(
         args.student.read_bytes(), type=StudentComparison
     )
-    score = Score(content["num_labels"], chosen.top1)
-    content["last_time"] = since_last_time(args.out, score)
     write_text(args.out, rendered(TEMPLATES / "page.html", content))
     # Log the skipped videos here: this job runs last, so the user sees its warnings.
     if content["skipped"]:

@@ -21,7 +21,7 @@ from pipelines.labs.datasets.recordings import (
 )
 from pipelines.labs.features.step_settings import StepSettings, choose_step_settings
 from pipelines.labs.features.step_source import COMMAND, FOLDER, StepSource
-from pipelines.labs.features.track_use import describe_track_use
+from pipelines.labs.features.track_review import review_training_tracks
 from pipelines.labs.inference.paths import video_paths
 from pipelines.labs.observations.dataset_columns import (
     Folds,
@@ -221,7 +221,7 @@ def learn_events(plan: Plan, target: str) -> Stage:
 def _report_tracks(plan: Plan, target: str, steps: StepSettings) -> None:
     dataset = plan.dataset(target)
     if plan.datasets.is_main_process:
-        lines = describe_track_use(Path(plan.root(dataset)), _annotated(plan, target), steps, 5)
+        lines = [*review_training_tracks(Path(plan.root(dataset)), _annotated(plan, target), steps)]
         if lines:
             log.info("\n  ".join([f"Tracks of dataset {dataset}:", *lines]))
 

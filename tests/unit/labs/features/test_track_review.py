@@ -7,8 +7,11 @@ from pipelines.labs.datasets.csv_adapter import annotated, annotated_recordings
 from pipelines.labs.features.extract_steps import crops_of
 from pipelines.labs.features.step_settings import StepSettings, choose_step_settings
 from pipelines.labs.features.step_source import StepSource
-from pipelines.labs.features.track_review import review_tracks, training_tracks
-from pipelines.labs.features.track_use import describe_track_use
+from pipelines.labs.features.track_review import (
+    review_tracks,
+    review_training_tracks,
+    training_tracks,
+)
 from pipelines.labs.tracks.keypoints import Skeleton
 from pipelines.settings.datasets import CsvOptions
 from tests.pose_recordings import BODY, CORNERS, FPS, tracks_of, write_annotated, write_recording
@@ -23,7 +26,7 @@ def chosen(root, *options):
     steps = choose_step_settings(root, recordings)
     return (
         steps,
-        describe_track_use(root, recordings, steps),
+        [*review_training_tracks(root, recordings, steps)],
         training_tracks(root, recordings, steps),
     )
 
@@ -40,7 +43,6 @@ def test_static_points_are_landmarks(tmp_path, body, second):
     steps, lines, _ = chosen(tmp_path, option, option | second)
     assert (steps.keypoints.names, steps.landmarks) == ((*body,), (*CORNERS,))
     assert line_with(lines, "left out", "corner3", "static")
-    assert line_with(lines, "files used", tracks_of(tmp_path / "day1").name)
 
 
 @pytest.mark.slow
@@ -73,9 +75,8 @@ def test_a_keypoint_that_a_recording_lacks_is_left_out(tmp_path, second, reason)
 
 
 def test_a_recording_without_the_animal_decides_nothing(tmp_path):
-    steps, lines, _ = chosen(tmp_path, {}, {"unseen": dict.fromkeys(BODY, 0)})
+    steps, _, _ = chosen(tmp_path, {}, {"unseen": dict.fromkeys(BODY, 0)})
     assert steps.keypoints.names == (*BODY,)
-    assert line_with(lines, "missing", "100 %", "day1")
 
 
 def test_tracks_of_some_recordings_are_named(tmp_path):

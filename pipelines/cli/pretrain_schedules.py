@@ -131,7 +131,7 @@ def trainings_of(row: RowSettings, num_clips: int, num_labelled: int) -> Iterato
 
 @cache
 def _reference_preset() -> Section:
-    return read_quietly([])[1].presets.layered(REFERENCE_PRESET).unedited.values
+    return read_quietly([]).presets.layered(REFERENCE_PRESET).unedited.values
 
 
 def _rounded(number: float) -> str:

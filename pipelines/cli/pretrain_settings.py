@@ -76,7 +76,7 @@ class SettingsFile(settings_file.SettingsFile):
     @cached_property
     def settings(self) -> Settings:
         """The validated configuration; raises a ConfigError if it is invalid."""
-        return read_quietly([self.values])[1]
+        return read_quietly([self.values])
 
     def advice(self) -> str:
         return HEADER.format(name=self.name, pool=self.pool)

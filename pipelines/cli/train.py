@@ -219,7 +219,7 @@ def write_settings(
 
     from pipelines.io.user_cache import ensure_cache
     from pipelines.runner.installation import check_commands
-    from pipelines.runner.offline import check_student, offline_overrides
+    from pipelines.runner.offline import check_encoder, check_student
 
     ensure_cache("snakemake", Path())  # Look for weights in the cache that the run will use.
     name = plain_name(name or clips.resolve().name)
@@ -252,7 +252,7 @@ def write_settings(
     if network:
         settings = merged(settings, {"targets": {name: {"network": True}}})
         check_commands(["pipelines.labs.events.train_network"])
-    settings = merged(settings, offline_overrides(settings, name, f"in {path}"))
+    check_encoder(settings, name)
     _TrainFile(name, settings).save()
     pages = [name, f"{name}_label_next"] if len(source) > 1 else [name]
     files = [*(f"results/{page}.html" for page in pages), *_model_files(name, settings)]

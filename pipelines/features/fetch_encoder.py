@@ -21,6 +21,7 @@ from pipelines.settings.values import LooksPrecision
 WEIGHTS = "model.safetensors"
 # The mask token is only used in pretraining, so it is not stored.
 UNUSED = "embeddings.mask_token"
+ADVICE = 'To train on motion alone, set `looks: ""` in the preset'
 
 
 class FetchEncoder(Arguments):
@@ -30,7 +31,10 @@ class FetchEncoder(Arguments):
 
 
 def main(args: FetchEncoder) -> None:
-    config = read_config(args.encoder)
+    try:
+        config = read_config(args.encoder)
+    except ConfigError as error:
+        raise ConfigError(f"{error}. {ADVICE}") from error
     if config["model_type"] != "dinov2" or config.get("use_swiglu_ffn"):
         raise ConfigError(
             f"looks: expected a DINOv2 such as facebook/dinov2-small, found {args.encoder} of type "
@@ -39,8 +43,7 @@ def main(args: FetchEncoder) -> None:
     try:
         path = download_weights(args.encoder)
     except OSError as error:
-        advice = 'To train on motion features only, set `looks: ""` in the preset'
-        raise ConfigError(f"{unavailable(args.encoder, error)}. {advice}") from error
+        raise ConfigError(f"{unavailable(args.encoder, error)}. {ADVICE}") from error
     metadata = {
         "encoder": args.encoder,
         "licence": licence(args.encoder),

@@ -10,7 +10,13 @@ from typing import Any, NamedTuple
 
 from pipelines.io.errors import ConfigError, did_you_mean
 from pipelines.io.file_identity import digest_of, file_digest, sampled_digest
-from pipelines.models.hub import NAME_PATTERN, fetched, size_to_fetch, split_revision
+from pipelines.models.hub import (
+    NAME_PATTERN,
+    fetched,
+    size_to_fetch,
+    split_revision,
+    writable_cache,
+)
 from pipelines.settings.values import ENCODER_PREFIX
 
 # Licence of the weights, by model type.
@@ -274,7 +280,7 @@ def pretrained_arguments(encoder: str) -> dict[str, Any]:
     name, options = folder_or_name(encoder), {}
     if not Path(name).is_dir():
         name, revision = split_revision(encoder)
-        options = {"revision": revision}
+        options = {"revision": revision, "cache_dir": writable_cache()}
     return {"pretrained_model_name_or_path": name, **options}
 
 

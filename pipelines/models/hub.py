@@ -16,6 +16,7 @@ REVISIONS = {
     "timm/resnet50.tv_in1k": "78f3ecfdb38e06d9b8397f662e7ab8fee96026fa",
 }
 NAME_PATTERN = r"\w[\w.-]*/[\w.-]+(@\w[\w./-]*)?"
+FALLBACK_CACHE = FALLBACK / "huggingface/hub"
 # A machine that gets no connection in three attempts is offline.
 MAX_RETRIES = 2
 # Exceptions of an interrupted connection. They are matched by name, since the HTTP library varies.
@@ -24,10 +25,6 @@ _INTERRUPTIONS = ("ReadError", "ReadTimeout", "RemoteProtocolError", "WriteError
 # Silence the hub client's HTTP library (httpx or httpx2), which logs every request.
 for _library in ("httpx", "httpx2"):
     logging.getLogger(_library).setLevel(logging.WARNING)
-
-
-class UnreachableHubError(OSError):
-    """There is no connection to the hub, or it refuses the file."""
 
 
 class BusyHubError(OSError):
@@ -51,9 +48,11 @@ def fetched(model: str, name: str, bar: type[Any] | None = None) -> Path:
     from huggingface_hub import hf_hub_download
 
     repository, revision = split_revision(model)
-    _check_cache()
+    cache = writable_cache()
     try:
-        return Path(hf_hub_download(repository, name, revision=revision, tqdm_class=bar))
+        return Path(
+            hf_hub_download(repository, name, revision=revision, cache_dir=cache, tqdm_class=bar)
+        )
     except Exception as error:
         _raise_if_busy(error)
         raise
@@ -68,11 +67,9 @@ def size_to_fetch(model: str, name: str = "model.safetensors") -> int:
     if _local_file(model, name):
         return 0
     try:
-        size = _remote_size(model, name)
+        return _remote_size(model, name)
     except BusyHubError:  # A busy hub gets one more round of attempts.
-        size = _remote_size(model, name)
-    _check_cache()
-    return size
+        return _remote_size(model, name)
 
 
 def _remote_size(model: str, name: str) -> int:
@@ -85,11 +82,7 @@ def _remote_size(model: str, name: str) -> int:
 
     repository, revision = split_revision(model)
     url = hf_hub_url(repository, name, revision=revision)
-    try:
-        headers, seconds = build_hf_headers(), constants.HF_HUB_DOWNLOAD_TIMEOUT
-    except OSError:  # The token file is beside the cache, whose folder may be inaccessible.
-        _check_cache()
-        raise
+    headers, seconds = build_hf_headers(), constants.HF_HUB_DOWNLOAD_TIMEOUT
     try:
         # Use GET instead of HEAD: some proxies block large files only when their content is
         # requested.
@@ -100,7 +93,7 @@ def _remote_size(model: str, name: str) -> int:
             return int(reply.headers.get("Content-Length", 0))
     except Exception as error:
         _raise_if_busy(error)
-        raise UnreachableHubError(f"{name} on huggingface.co: {error}") from error
+        raise OSError(f"{name} on huggingface.co: {error}") from error
 
 
 def _raise_if_busy(error: Exception) -> None:
@@ -110,14 +103,12 @@ def _raise_if_busy(error: Exception) -> None:
         raise BusyHubError(message) from error
 
 
-def _check_cache() -> None:
+def writable_cache() -> Path:
+    """Return the folder for downloads: the hub's cache, unless that is read-only."""
     from huggingface_hub import constants
 
-    if not is_writable(Path(constants.HF_HUB_CACHE)):
-        raise OSError(
-            f"cannot write to {constants.HF_HUB_CACHE}; set HF_HOME to a writable folder, such as "
-            f"{FALLBACK.absolute() / 'huggingface'}"
-        )
+    usual = Path(constants.HF_HUB_CACHE)
+    return usual if is_writable(usual) else FALLBACK_CACHE.absolute()
 
 
 def _local_file(model: str, name: str) -> Path | None:
@@ -126,5 +117,6 @@ def _local_file(model: str, name: str) -> Path | None:
     from huggingface_hub import try_to_load_from_cache
 
     repository, revision = split_revision(model)
-    path = try_to_load_from_cache(repository, name, revision=revision)
-    return Path(path) if isinstance(path, str) else None
+    caches = None, FALLBACK_CACHE.absolute()  # None is the hub's own cache.
+    paths = (try_to_load_from_cache(repository, name, cache, revision) for cache in caches)
+    return next((Path(path) for path in paths if isinstance(path, str)), None)

@@ -34,15 +34,11 @@ def run_snakemake() -> None:
 
     from pipelines.io.user_cache import ensure_cache
     from pipelines.runner.configuration import parse_options, split_overrides
-    from pipelines.runner.offline import offline_entries
 
-    overrides, options = split_overrides(sys.argv[1:])
+    _, options = split_overrides(sys.argv[1:])
     try:
         parser, args = parse_options(options)
         ensure_cache("snakemake", Path(args.directory or "."))
-        if entries := offline_entries(overrides.after_profile(args), args):
-            end = sys.argv.index("--") if "--" in sys.argv else len(sys.argv)
-            sys.argv[end:end] = ["--config", *entries]
         sys.exit(0 if args_to_api(args, parser) else 1)
     except PipelineError as error:
         sys.exit(f"motion: {error}")

@@ -10,7 +10,6 @@ from pipelines.cli.label import label_here
 from pipelines.cli.train import write_settings
 from pipelines.io.errors import ConfigError
 from pipelines.io.provenance import project_folder
-from pipelines.models.hub import UnreachableHubError
 from pipelines.runner import launch
 from pipelines.settings.load import read_settings
 
@@ -189,25 +188,6 @@ def test_clips_of_a_model_are_labelled_together(folders, monkeypatch, folder):
     label_here(Path("more"), None)
 
     assert started == [(Path("clips"), Path("others"), None), (Path("more"), None, None)]
-
-
-@pytest.mark.slow
-def test_offline_training_turns_off_appearance_features_in_the_settings(folders, monkeypatch):
-    def unreachable(encoder):
-        raise UnreachableHubError("no network")
-
-    folders("clips")
-    write_settings(Path("clips"), None, None)
-    assert "presets" not in yaml.safe_load(Path("clips.yaml").read_text())
-    monkeypatch.setattr("pipelines.runner.offline.size_to_fetch", unreachable)
-
-    Path("config.yaml").write_text("presets: {cpu: {looks: some/encoder}}")
-    write_settings(Path("clips"), None, None)
-    assert "presets" not in yaml.safe_load(Path("clips.yaml").read_text())
-
-    Path("config.yaml").unlink()
-    write_settings(Path("clips"), None, None)
-    assert yaml.safe_load(Path("clips.yaml").read_text())["presets"] == {"cpu": {"looks": ""}}
 
 
 @pytest.mark.slow

@@ -12,11 +12,13 @@ import yaml
 from huggingface_hub import constants
 
 from pipelines.cli.train import write_settings
+from pipelines.features import fetch_encoder
 from pipelines.io.errors import PipelineError
 from pipelines.io.provenance import project_folder
 from pipelines.io.user_cache import FALLBACK
 from pipelines.models.encoder_files import check_name, pretrained_arguments
 from pipelines.models.hub import REVISIONS, BusyHubError, fetched, size_to_fetch
+from tests.commands import run_command
 
 PINNED, CONTENT = "facebook/dinov2-small", b'{"model_type": "dinov2"}'
 
@@ -112,13 +114,17 @@ def saved_settings():
     return yaml.safe_load(Path("clips.yaml").read_bytes())
 
 
-@pytest.mark.slow
-def test_a_cache_that_cannot_be_written_changes_no_setting(requests):
-    Path("home").touch()
+def test_a_read_only_cache_is_read_and_downloads_go_to_the_working_folder(requests, monkeypatch):
+    cached = fetched(PINNED, "config.json")
+    monkeypatch.setattr("pipelines.models.hub.is_writable", lambda _: False)
 
-    with pytest.raises(PipelineError, match=f"HF_HOME.*{FALLBACK.name}"):
-        saved_settings()
-    assert not Path("clips.yaml").exists()
+    downloaded = fetched(PINNED, "model.safetensors")
+
+    assert downloaded.is_relative_to(FALLBACK.absolute())
+    assert pretrained_arguments(PINNED)["cache_dir"] in downloaded.parents
+    requests.clear()
+    assert (fetched(PINNED, "config.json"), size_to_fetch(PINNED)) == (cached, 0)
+    assert not requests
 
 
 @pytest.mark.slow
@@ -156,19 +162,30 @@ def test_a_hub_that_stays_busy_changes_no_setting(requests, statuses, pauses, an
 
 
 @pytest.mark.slow
-def test_a_blocked_hub_turns_appearance_off_at_once(requests, statuses, pauses):
+def test_a_blocked_hub_stops_the_training_at_once(requests, statuses, pauses):
     statuses += [403] * 20
 
-    assert saved_settings()["presets"] == {"cpu": {"looks": ""}}
+    with pytest.raises(PipelineError, match='looks: ""'):
+        saved_settings()
     assert not pauses
+    assert not Path("clips.yaml").exists()
+
+
+def test_the_job_names_the_setting_too(requests, statuses):
+    statuses += [403] * 20
+
+    with pytest.raises(PipelineError, match='looks: ""'):
+        run_command(fetch_encoder, encoder=PINNED, out="encoder.safetensors")
 
 
 @pytest.mark.slow
-def test_without_a_connection_appearance_is_soon_turned_off(requests, pauses, monkeypatch):
+def test_without_a_connection_the_third_attempt_is_the_last(requests, pauses, monkeypatch):
     with socket.socket() as not_listening:
         not_listening.bind(("127.0.0.1", 0))
         url = f"http://127.0.0.1:{not_listening.getsockname()[1]}"
         monkeypatch.setattr(constants, "HUGGINGFACE_CO_URL_TEMPLATE", url)
 
-        assert saved_settings()["presets"] == {"cpu": {"looks": ""}}
+        with pytest.raises(PipelineError, match='looks: ""'):
+            saved_settings()
     assert pauses == [1, 2]
+    assert not Path("clips.yaml").exists()

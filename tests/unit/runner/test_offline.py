@@ -1,66 +1,35 @@
-from argparse import Namespace
 from pathlib import Path
 
 import pytest
 
-from pipelines.models.hub import UnreachableHubError
-from pipelines.runner.configuration import split_overrides
-from pipelines.runner.offline import offline_entries
-from pipelines.settings.overrides import combined, parse_entry
+from pipelines.io.errors import ConfigError
+from pipelines.runner.offline import check_encoder
 
-DATASET = "datasets: {clips: {root: clips}}"
+SETTINGS = {"datasets": {"clips": {"root": "clips"}}}
 
 
 @pytest.fixture(autouse=True)
 def offline_project(tmp_path, monkeypatch):
     def unreachable(encoder):
-        raise UnreachableHubError(f"no route to {encoder}")
+        raise OSError(f"no route to {encoder}")
 
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("pipelines.runner.offline.size_to_fetch", unreachable)
-    Path("clips.yaml").write_text(DATASET)
-
-
-def entries(*options, target="results/clips.html", dryrun=False):
-    args = Namespace(targets=[target], dryrun=dryrun, directory=None)
-    return offline_entries(split_overrides(options)[0], args)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "target", ["results/clips.html", "./results/clips_model/config.json", "results/clips.csv"]
-)
-@pytest.mark.parametrize(
-    "options", [["--configfile", "clips.yaml"], ["--config", "datasets.clips.root=clips"], []]
-)
-def test_the_default_encoder_is_turned_off_wherever_the_dataset_is_defined(options, target):
-    if not options:
-        Path("config.yaml").write_text(DATASET)
+def test_the_setting_that_the_refusal_names_ends_it():
+    with pytest.raises(ConfigError, match="no route") as refusal:
+        check_encoder(SETTINGS, "clips")
 
-    config = combined(map(parse_entry, entries(*options, target=target)))
+    Path("config.yaml").write_text(str(refusal.value).split("`")[1])
 
-    assert config["presets"] == {"cpu": {"looks": ""}}
+    check_encoder(SETTINGS, "clips")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("options", "changes"),
-    [
-        ([], {"dryrun": True}),
-        ([], {"target": "results/demo_table5.csv"}),
-        ([], {"target": "results/data/clips/manifest.parquet"}),
-        (["absent.yaml"], {}),
-        (["--config", "set=looks=facebook/dinov2-base"], {}),
-        (["--config", "presets.cpu.looks=facebook/dinov2-base"], {}),
-    ],
-)
-def test_dry_runs_other_files_faulty_options_and_named_encoders_stay(options, changes):
-    assert entries("--configfile", "clips.yaml", *options, **changes) == []
+@pytest.mark.parametrize("file", ["clips/day1.csv", "results/looks/a/encoder.safetensors"])
+def test_poses_and_a_stored_encoder_need_no_hub(file):
+    Path(file).parent.mkdir(parents=True)
+    Path(file).write_text("frame,nose_x,nose_y\n0,1,2\n1,2,3\n")
 
-
-def test_training_on_poses_does_not_ask_the_hub(monkeypatch):
-    monkeypatch.setattr("pipelines.runner.offline.size_to_fetch", pytest.fail)
-    Path("clips").mkdir()
-    Path("clips/day1.csv").write_text("frame,nose_x,nose_y\n0,1,2\n1,2,3\n")
-
-    assert entries("--configfile", "clips.yaml") == []
+    check_encoder(SETTINGS, "clips")

@@ -30,7 +30,7 @@ def motion(tmp_path, monkeypatch, make_video, extract):
     sizes = []
 
     def make(index, settings, videos, args):
-        presets = read_quietly([*map(read_config_file, settings)])[1].presets
+        presets = read_quietly([*map(read_config_file, settings)]).presets
         images = presets[settings[0].stem]["motion"]["images"]
         sizes.append(images["size"])
         flow = {"source": "dis"} if args.kind == "flow" else None

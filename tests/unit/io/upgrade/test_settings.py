@@ -66,7 +66,7 @@ def test_a_pretraining_keeps_its_settings_unless_they_were_too_short(preset, bas
 def test_only_what_learns_from_labels_gets_new_defaults(base, edits):
     _, preset = read("pretrain", {"base": base} | edits)
 
-    values = read_quietly([{"presets": {"mine": preset}}])[1].presets["mine"]
+    values = read_quietly([{"presets": {"mine": preset}}]).presets["mine"]
 
     assert values["motion"]["edges"]["flow"] == "tvl1"
     assert values["pretraining"]["modist"]["clips"]["num_frames"] == 8
@@ -78,7 +78,7 @@ def test_only_what_learns_from_labels_gets_new_defaults(base, edits):
 def test_a_file_that_is_based_on_laptop_pretraining_keeps_what_it_pretrained():
     _, preset = read("pretrain", {"base": "laptop_pretraining"})
 
-    presets = read_quietly([{"presets": {"mine": preset}}])[1].presets
+    presets = read_quietly([{"presets": {"mine": preset}}]).presets
 
     for key in ("trajectories", "encoding", "motion.edges", "pretraining.mosi"):
         assert at_path(presets["mine"], key) == at_path(presets["laptop_pretraining"], key)

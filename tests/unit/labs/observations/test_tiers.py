@@ -166,7 +166,7 @@ def test_a_table_beside_the_files_adds_a_recording_without_events():
 
 
 def test_training_saves_only_valid_tiers_and_later_commands_use_them(monkeypatch):
-    monkeypatch.setattr("pipelines.runner.offline.offline_overrides", lambda *_: {})
+    monkeypatch.setattr("pipelines.runner.offline.check_encoder", lambda *_: None)
     write_eaf("lab/day1.eaf", {"hand": EARLY, "foot": LATE})
     write_settings(Path("lab"), None, None, tiers=["hand"])
     with pytest.raises(ConfigError, match="foot, hand"):

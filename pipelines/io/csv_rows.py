@@ -9,14 +9,14 @@ import io
 import re
 import unicodedata
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from functools import lru_cache, partial
 from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.atomic import decoded, encoding_of, write_bytes
-from pipelines.io.errors import DatasetError, PipelineError, did_you_mean
+from pipelines.io.errors import DatasetError, did_you_mean
 from pipelines.io.file_identity import digest_of
 
 TABLE_ENDINGS = frozenset({".csv", ".tsv", ".txt"})
@@ -186,7 +186,7 @@ def read_table(path: Path, needed: Sequence[str] = (), names: Names = list) -> T
     if path.is_dir():
         raise DatasetError(f"{path}: expected a table, found a folder; name a .csv file")
     content = path.read_bytes()
-    _check_no_workbook(path, content)
+    _check_is_text(path, content)
     text, encoding = decoded(path, content, DatasetError)
     # Refuse a very wide table early: the search for its header would be slow.
     _check_width(path, re.split(f"[{SEPARATORS}]", re.split("[\r\n]", text, maxsplit=1)[0]))
@@ -239,7 +239,7 @@ def table_lines(path: Path, text: str = "") -> Iterator[Iterator[str]]:
             return
         with path.open("rb") as binary:
             beginning = binary.read(4)
-        _check_no_workbook(path, beginning)
+        _check_is_text(path, beginning)
         with path.open(encoding=encoding_of(beginning), newline="") as file:
             yield file
     except UnicodeDecodeError:
@@ -249,27 +249,26 @@ def table_lines(path: Path, text: str = "") -> Iterator[Iterator[str]]:
         raise DatasetError(f"{path}: expected a CSV file, found {error}") from error
 
 
-def _check_no_workbook(path: Path, beginning: bytes) -> None:
-    if beginning.startswith(_WORKBOOKS):
+def _check_is_text(path: Path, beginning: bytes) -> None:
+    is_workbook = beginning.startswith(_WORKBOOKS)
+    if is_workbook or "\0" in beginning[:4].decode(encoding_of(beginning), "replace"):
+        actual = "a workbook" if is_workbook else "an unknown encoding"
         raise DatasetError(
-            f"{path}: expected a CSV file, found a workbook; save it in the spreadsheet as 'CSV "
-            "UTF-8'"
+            f"{path}: expected a CSV file, found {actual}; save it in a spreadsheet as 'CSV UTF-8'"
         )
 
 
 def beginning_of(path: Path) -> str:
-    """Return the start of a text file, detecting its encoding; "" for a folder."""
+    """Return the start of a text file, to recognise its format; "" for a folder.
+
+    Undecodable bytes become U+FFFD and NULs are dropped, so that a table in another encoding is
+    recognised and refused, instead of being ignored.
+    """
     if path.is_dir():
         return ""
     with path.open("rb") as file:
         content = file.read(HEAD_BYTES)
-    # The prefix may end inside a multi-byte character.
-    for end in range(len(content), max(len(content) - 4, 0), -1):
-        with suppress(PipelineError):
-            return decoded(path, content[:end])[0]
-    # Decode non-Unicode text approximately, so that a table in such an encoding is recognised and
-    # gets an error message, instead of being ignored.
-    return content.decode("cp1252", "replace")
+    return content.decode(encoding_of(content), "replace").replace("\0", "")
 
 
 def has_columns(beginning: str, needed: Sequence[str], names: Names = list) -> bool:
@@ -315,7 +314,7 @@ def encoded(text: str, encoding: str = "utf-8") -> bytes:
     """Encode a table's text. UTF-16 and non-ASCII UTF-8 get a byte-order mark, for Excel."""
     if encoding == "utf-8" and not text.isascii():
         encoding = "utf-8-sig"
-    return text.encode("utf-16" if "utf-16" in encoding else encoding)
+    return text.encode(encoding)
 
 
 def _find_header(lines: Sequence[str], needed: Sequence[str], names: Names) -> _Header:

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from itertools import pairwise
 from pathlib import Path
 
-from pipelines.io.csv_rows import TABLE_ENDINGS, CsvRow, Table, read_table
+from pipelines.io.csv_rows import TABLE_ENDINGS, CsvRow, Table, has_columns, read_table
 from pipelines.io.errors import DatasetError, listed
 from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.annotations.cells import UNCLEAR, is_missing, merged
@@ -59,6 +59,12 @@ def _has_event_columns(file: EventFile) -> bool:
     return file.has_columns(EVENT_COLUMNS, event_columns) or _is_named_after_video(file)
 
 
+def _has_undecodable_header(file: EventFile) -> bool:
+    """Return whether a header has an event's column beside undecodable names, such as Début."""
+    lines = "\n".join(line for line in file.beginning.splitlines() if "\ufffd" in line)
+    return any(has_columns(lines, [name], event_columns) for name in ("label", "start", "end"))
+
+
 def has_only_untimed_marks(file: EventFile) -> bool:
     if not _has_event_columns(file):
         return False
@@ -68,7 +74,7 @@ def has_only_untimed_marks(file: EventFile) -> bool:
 
 
 def _has_events(file: EventFile) -> bool:
-    if not _has_event_columns(file):
+    if not _has_event_columns(file) and not _has_undecodable_header(file):
         return False
     has_times = any(row.values["start"] and end_column(row.values) for row in _table_of(file).rows)
     return has_times or observed_path(file.path).is_file()

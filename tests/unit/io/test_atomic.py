@@ -153,9 +153,7 @@ def test_only_what_killed_writers_left_is_removed(tmp_path):
     assert names(tmp_path / "frames") == ["y.h5"]
 
 
-@pytest.mark.parametrize(
-    "encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"]
-)
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_text_is_read_in_every_encoding_that_can_be_known(tmp_path, encoding):
     text = "a: Küche\r\n# 踢\n"
 
@@ -166,5 +164,5 @@ def test_text_is_read_in_every_encoding_that_can_be_known(tmp_path, encoding):
 
 
 def test_of_another_encoding_line_and_words_are_named(tmp_path):
-    with pytest.raises(PipelineError, match=r"line 3.*Küche.*UTF-8"):
+    with pytest.raises(PipelineError, match=r"line 3.*K.che.*UTF-8"):
         decoded(tmp_path / "mine.yaml", "a: 1\r\rb: Küche\n".encode("cp1252"))

@@ -42,7 +42,7 @@ def test_a_written_table_is_read_back_with_the_separator_of_another_one(tmp_path
     assert values(tmp_path / "new.csv") == rows
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("separator", [",", ";", "\t", "|"])
 @pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
 def test_what_programs_save_is_read_and_written_so_again(tmp_path, encoding, separator, line_end):
@@ -111,7 +111,11 @@ def test_names_stay_text_in_a_spreadsheet_and_are_read_back(tmp_path):
         (b"wave/1.mp4,wave\n", "first row that names the columns: video,label"),
         (b"wave/1.mp4 0\n", "first row that names the columns: video,label"),
         (b"video,label\na,b,c\n", "line 2: more cells"),
-        ("video,label\na,b\na,drücken\n".encode("cp1252"), "line 3.*drücken.*UTF-8"),
+        ("video,label\na,b\na,drücken\n".encode("cp1252"), "line 3.*dr.cken.*UTF-8"),
+        *(
+            ("video,label\n".encode(name), "CSV UTF-8")
+            for name in ("utf-16-le", "utf-16-be", "utf-32")
+        ),
         (b'video,label\n"a,b\n', "CSV"),
         (b"PK\x03\x04rest of a workbook", "CSV UTF-8"),
         (b"video,label,label\na,b,c\n", "one column label"),

@@ -44,6 +44,23 @@ def test_exports_are_read_as_they_are(shared_data, name):
     assert sorted(found) == sorted(wanted)
 
 
+@pytest.mark.parametrize(
+    ("header", "encoding"),
+    [
+        ("Vidéo;Début;Fin;Étiquette", "cp1252"),
+        ("Vídeo;Início;Duração;Comportamento", "mac-roman"),
+        ("wideo;początek;koniec;zachowanie", "cp1250"),
+        ("video;start;end;label", "utf-16-le"),
+        ("video;start;end;label", "utf-32"),
+    ],
+)
+def test_a_header_in_another_encoding_is_refused_and_not_ignored(tmp_path, header, encoding):
+    (table := tmp_path / "events.csv").write_text(f"{header}\r\na.mp4;1;2;kick\r\n", encoding)
+
+    with pytest.raises(DatasetError, match="CSV UTF-8"):
+        is_event_file(table)
+
+
 def test_a_table_of_events_in_an_encoding_of_its_own_is_no_foreign_file(tmp_path):
     table = tmp_path / "Ereignisse.csv"
     table.write_text("Video;Beginn;Ende;Verhalten\r\na.mp4;1,5;2;Schläge\r\n", encoding="cp1252")

@@ -1,7 +1,6 @@
 """Command: classify the videos of one shard of a dataset with a trained model."""
 
 from collections.abc import Mapping, Sequence
-from itertools import count
 from pathlib import Path
 from typing import NamedTuple
 
@@ -10,7 +9,8 @@ import pandas as pd
 
 from pipelines.features.encoder import Unusable
 from pipelines.features.table_store import FeatureTable, as_text, write_embeddings
-from pipelines.io.atomic import atomic_path, rename, sibling
+from pipelines.io.atomic import atomic_path
+from pipelines.io.backups import back_up_file
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.csv_rows import as_cell, beginning_of, has_columns, write_csv_rows
 from pipelines.io.errors import MachineError
@@ -103,7 +103,7 @@ def is_class_table(path: Path) -> bool:
 def write_class_table(path: Path, table: pd.DataFrame) -> None:
     """Write a table as .csv or .parquet, according to its suffix.
 
-    An existing file with other content may hold manual corrections, so it is renamed to .bak.
+    An existing file with other content may hold manual corrections, so it is backed up.
     """
     with atomic_path(path) as partial:
         if path.suffix == ".csv":
@@ -115,13 +115,7 @@ def write_class_table(path: Path, table: pd.DataFrame) -> None:
         else:
             table.to_parquet(partial, index=False)
         if path.exists() and path.read_bytes() != partial.read_bytes():
-            _rename_to_backup(path)
-
-
-def _rename_to_backup(path: Path) -> None:
-    backups = (sibling(path, f"{path.name}.bak{number or ''}") for number in count())
-    rename(path, backup := next(file for file in backups if not file.exists()))
-    log.warning(f"{path} existed with other content, which is now in {backup}")
+            back_up_file(path, f"{path} had other content")
 
 
 class PredictVideos(Arguments, kw_only=True):

@@ -130,7 +130,7 @@ def test_a_table_whose_columns_a_script_has_changed_is_kept_and_replaced(project
     for command, name in (("predict", "out.csv"), ("embed", "index.parquet")):
         edited = Path(name).read_bytes()
         run(f"{command} model clips -o {name}")
-        assert Path(f"{name}.bak").read_bytes() == edited != Path(name).read_bytes()
+        assert Path(f"{name}.1.bak").read_bytes() == edited != Path(name).read_bytes()
 
 
 @pytest.mark.slow

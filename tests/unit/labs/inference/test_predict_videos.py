@@ -57,7 +57,7 @@ def test_an_unfamiliar_video_has_a_remark_and_no_class(tmp_path, model):
 
 
 def test_a_table_with_corrections_is_kept(tmp_path):
-    path, kept = tmp_path / "found.csv", tmp_path / "found.csv.bak"
+    path, kept = tmp_path / "found.csv", tmp_path / "found.csv.1.bak"
     for _ in range(2):
         write_class_table(path, class_table(ROWS))
     assert not kept.exists()
@@ -70,7 +70,7 @@ def test_a_table_with_corrections_is_kept(tmp_path):
     path.write_bytes(b"corrected once more")
     write_class_table(path, class_table(ROWS))
     assert kept.read_bytes() == corrected
-    assert kept.with_name("found.csv.bak1").read_bytes() == b"corrected once more"
+    assert kept.with_name("found.csv.2.bak").read_bytes() == b"corrected once more"
 
 
 def test_results_are_found_from_another_folder(tmp_path, model, monkeypatch):

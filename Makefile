@@ -123,7 +123,7 @@ lint-rest:
 	$(BIN)/codespell
 
 lint-docs:
-	$(BIN)/python -m pipelines.settings.write_reference --check
+	$(BIN)/python -m docs.scripts.write_reference --check
 	$(BIN)/python -m tests.contract.write_artifacts --check
 	$(BIN)/python -m docs.scripts.write_api --check
 	$(BIN)/python -m docs.scripts.write_commands --check

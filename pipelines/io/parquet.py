@@ -15,7 +15,7 @@ import pyarrow.parquet as pq
 from pipelines.io.atomic import atomic_path
 from pipelines.io.errors import ContractError, reading_artifact, remedy
 from pipelines.io.upgrade.formats import check_format
-from pipelines.io.upgrade.shards import TABLE_FORMAT
+from pipelines.io.upgrade.shards import TABLE_FORMAT, with_former_module
 
 Schema = pa.Schema
 
@@ -119,7 +119,7 @@ def read_columns(path: Path) -> list[str]:
 def table_digest(path: Path) -> str:
     """Hash a table's values and provenance, except for the versions of the code that wrote it."""
     with reading_artifact(path, "", OSError, ValueError, TypeError, pa.ArrowException):
-        stamp = read_stamp(path) | {"git": "", "versions": ""}
+        stamp = with_former_module(read_stamp(path)) | {"git": "", "versions": ""}
         digest = hashlib.sha256(msgspec.json.encode(stamp))
         for column in pq.ParquetFile(path).read().columns:
             digest.update(msgspec.json.encode(_values(column)))

@@ -16,7 +16,7 @@ from pipelines.features.flow.methods import build_flow
 from pipelines.io.arrays import IntArray
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import ConfigError, ContractError
-from pipelines.io.hdf5 import append_rows, create_rows, fixed_length_text, open_checked, read_text
+from pipelines.io.hdf5 import append_rows, create_rows, fixed_length_text
 from pipelines.io.progress import Progress
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.motion import FlowConfig, RaftParameters
@@ -143,12 +143,6 @@ class FlowShardWriter(ShardWriter):
         if self._pending:
             append_rows(self._fields, np.stack(self._pending))
             self._pending = []
-
-
-def read_origin(path: Path) -> dict[str, str]:
-    """Return a shard's flow method (`source`) and its `weights` as JSON, "" for none."""
-    with open_checked(path, ARTIFACT, VERSION, RULE) as shard:
-        return {name: str(read_text(shard.attrs[name])) for name in ("source", "weights")}
 
 
 class FlowStore(ShardReader):

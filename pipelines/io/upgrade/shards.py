@@ -4,12 +4,22 @@ A shard's format is its attribute `version`, numbered per kind of artifact. No r
 one yet. A Parquet table without a format number has format 1.
 """
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
 import numpy as np
 
 TABLE_FORMAT = 1
+
+
+def with_former_module(stamp: dict[str, str]) -> dict[str, str]:
+    """Name a table's command as release 0.16 did, so that its recorded digests stay valid."""
+    if "module" not in stamp:
+        return stamp
+    module = re.sub(r"^pipelines\.(runner|video)\.datasets\.", "pipelines.data.", stamp["module"])
+    module = re.sub(r"^pipelines\.(features|papers|labs)\.(?=\w+\.)", "pipelines.", module)
+    return stamp | {"module": module}
 
 
 def upgrade_frames(datasets: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -2,6 +2,7 @@ import json
 from pathlib import Path
 
 import cv2
+import h5py
 import numpy as np
 import pytest
 import torch
@@ -10,10 +11,11 @@ from hypothesis import strategies as st
 from hypothesis.extra import numpy as hnp
 
 from pipelines.features.flow import extract_flow
-from pipelines.features.flow.extract_flow import FlowStore, dequantise, quantise, read_origin
+from pipelines.features.flow.extract_flow import FlowStore, dequantise, quantise
 from pipelines.features.flow.methods import build_flow, dis_flow, opencv_flow
 from pipelines.features.flow.raft import RaftNetwork, build_raft
 from pipelines.io.errors import ConfigError
+from pipelines.io.hdf5 import read_text
 from pipelines.settings.motion import FlowConfig, RaftParameters, Tvl1Parameters
 from pipelines.video.decoding import grey
 from pipelines.video.frame_store import FrameStore
@@ -86,7 +88,8 @@ def test_raft_is_stored_like_any_flow_with_the_record_of_its_weights(tmp_path, f
     assert flow.num_frames == frames.num_frames
     assert np.abs(expected[0]).max() > 0.1
     assert np.abs(flow.read("b", np.array([0]))[0] - expected[0]).max() <= 1 / 128
-    assert read_origin(tmp_path / "flow.h5") == {"source": "raft", "weights": record}
+    with h5py.File(tmp_path / "flow.h5") as shard:
+        assert [read_text(shard.attrs[name]) for name in ("source", "weights")] == ["raft", record]
     assert json.loads(record)["name"] == "random.pth"
 
 

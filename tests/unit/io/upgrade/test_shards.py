@@ -9,7 +9,7 @@ import pytest
 from pipelines.io import hdf5
 from pipelines.io.parquet import read_rows, read_stamp, table_digest, write_rows
 from pipelines.io.upgrade.formats import NewerFormatError
-from pipelines.io.upgrade.shards import TABLE_FORMAT, upgrade_frames
+from pipelines.io.upgrade.shards import TABLE_FORMAT, upgrade_frames, with_former_module
 from pipelines.papers.training.history_store import HISTORY_SCHEMA
 from pipelines.video import frame_store
 
@@ -76,3 +76,23 @@ def test_the_fields_change_only_with_the_format():
     assert HISTORY_SCHEMA.names == [
         *("step", "learning_rate", "loss", "top1", "validation_score", "scalars"),
     ]
+
+
+@pytest.mark.parametrize(
+    ("former", "current"),
+    [
+        ("data.select_split", "runner.datasets.select_split"),
+        ("data.select_source", "video.datasets.select_source"),
+        ("clustering.assign_pseudolabels", "features.clustering.assign_pseudolabels"),
+        ("student.label_with_teacher", "labs.student.label_with_teacher"),
+        ("features.extract_steps", "labs.features.extract_steps"),
+    ],
+)
+def test_a_table_that_a_moved_command_makes_again_keeps_its_digest(tmp_path, former, current):
+    def digest(module):
+        write_rows(tmp_path / "a.parquet", [Row("a")], Row, {"module": f"pipelines.{module}"})
+        return table_digest(tmp_path / "a.parquet")
+
+    assert digest(former) == digest(current) != digest("data.another")
+    stamp = {"module": f"pipelines.{former}"}
+    assert with_former_module(stamp) == stamp

@@ -19,7 +19,7 @@ def test_every_rule_is_found():
 
 @pytest.mark.parametrize(("name", "text"), RULES.items(), ids=RULES)
 def test_a_rule_has_the_usual_form(name, text):
-    folder, module = re.search(r"-m pipelines\.((?:labs\.)?\w+)\.(\S+)", text).groups()
+    folder, module = re.search(r"-m pipelines\.([\w.]+)\.(\w+|{params.command})", text).groups()
     assert module in (name, "{params.command}")
     package = ROOT.joinpath("pipelines", *folder.split("."))
     assert any(package.glob(f"{SHARED_COMMANDS.get(name, name)}*.py"))

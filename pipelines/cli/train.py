@@ -1,5 +1,7 @@
 """`motion train` and `pipelines.train`: configure and run the workflow for a folder of videos."""
 
+from __future__ import annotations  # `inspect.signature` must not evaluate lazy imports' names.
+
 import argparse
 import subprocess
 import sys

@@ -95,6 +95,12 @@ def _cores(text: str) -> int | None:
     return int(text)
 
 
+def positive(text: str) -> int:
+    if not text.isdecimal() or not int(text):
+        raise argparse.ArgumentTypeError(f"expected a whole number above 0, found {text}")
+    return int(text)
+
+
 def output_file(endings: str = "") -> Callable[[str], Path]:
     """Return an argparse type for an output file with a suffix listed in `endings` ("" for any)."""
 

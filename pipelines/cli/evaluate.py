@@ -89,7 +89,6 @@ def evaluate(
     from pipelines.features.probe import is_probe_table
     from pipelines.labs.api.arguments import output_path
     from pipelines.labs.datasets.clip_labels import read_clip_labels
-    from pipelines.labs.inference.event_member import Events
     from pipelines.labs.inference.model import Model
     from pipelines.labs.inference.predict_videos import is_class_table, write_class_table
     from pipelines.labs.inference.score_clips import score_clips
@@ -100,7 +99,7 @@ def evaluate(
         check_output(out_path, lambda path: is_class_table(path) or is_probe_table(path))
     if not isinstance(model, Encoder):
         model = load_model(model)
-    if isinstance(model, Model) and isinstance(model.members[0], Events):
+    if model.is_detector:
         raise ConfigError(
             "expected a classifier of clips, found an event detector; search annotated recordings "
             "with `motion find`, and score the result with `motion compare`"

@@ -32,8 +32,7 @@ import logging
 import os
 import sys
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -46,11 +45,12 @@ from pipelines.cli.arguments import (
     apply_machine_options,
     load_given_model,
     output_file,
+    positive,
     print_line,
     seconds,
     table_or_folder,
 )
-from pipelines.features.encoder_names import MODEL_CONFIG, only_embeds
+from pipelines.features.encoder_names import is_model_folder, only_embeds
 from pipelines.io.atomic import explained_full_disk, write_bytes
 from pipelines.io.errors import ConfigError, PipelineError, as_command, plural, warn_of_unused
 from pipelines.io.exiting import exit_quickly
@@ -67,8 +67,8 @@ from pipelines.runner import launch
 # Slow libraries are imported inside the commands, to keep `motion --help` fast.
 if TYPE_CHECKING:
     from pipelines.features.encoder import Encoder
-    from pipelines.io.unfinished import Unfinished
     from pipelines.labs.inference.model import Prediction
+    from pipelines.video.unfinished import Unfinished
 
 BACKBONE_FORMATS = ("torchvision", "mmaction2", "slowfast", "pt2")
 
@@ -161,18 +161,20 @@ def build_parser() -> argparse.ArgumentParser:
         "--in",
         dest="index",
         type=Path,
+        action="append",
         required=True,
-        help="output of `motion embed`, or results/predictions/TARGET/DATASET",
+        help="table of `motion embed`, or a folder of tables, such as "
+        "results/predictions/TARGET/DATASET; may be repeated",
     )
     search.add_argument(
-        "-n", "--num", type=int, default=10, help="results per query (default: %(default)s)"
+        "-n", "--num", type=positive, default=10, help="results per query (default: %(default)s)"
     )
     search.add_argument(
         "-o",
         "--out",
         type=output_file(),
         default=Path("search.html"),
-        help="HTML report (default: %(default)s)",
+        help="HTML report, or a table of the hits as .csv or .parquet (default: %(default)s)",
     )
 
     export = commands.add_parser("export", help="export a model or a backbone")
@@ -203,7 +205,12 @@ def build_parser() -> argparse.ArgumentParser:
 
 
 def _add_paths(parser: argparse.ArgumentParser, metavar: str) -> None:
-    videos = parser.add_argument("videos", nargs="+", metavar=metavar, help="files or folders")
+    videos = parser.add_argument(
+        "videos",
+        nargs="+",
+        metavar=metavar,
+        help="files or folders, or .txt files with a path in each line",
+    )
     # MODEL stays a required argument, since with nargs="?" no option could follow it. Instead the
     # videos are optional, and `split_model` decides whether the first path is a model.
     videos.required = not parser.get_default("has_default_model")
@@ -241,15 +248,14 @@ def main(args: argparse.Namespace) -> None:
         os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     apply_machine_options(args)
     if "videos" in args:
-        args.given_paths, args.videos = args.videos, video_paths(args.videos)
+        from pipelines.video.video_paths import listed_paths
+
+        args.given_paths = listed_paths(args.videos)
+        args.videos = video_paths(args.given_paths)
     if "shown" in args and not args.every:
         with as_command():
             warn_of_unused("without --every", shown=args.shown)
     args.command(args)
-
-
-def _is_model(path: str) -> bool:
-    return (Path(path) / MODEL_CONFIG).is_file()
 
 
 def _check_order(args: argparse.Namespace) -> None:
@@ -260,7 +266,7 @@ def _check_order(args: argparse.Namespace) -> None:
     else:
         videos = args.recordings
     for video in videos:
-        if _is_model(video) and not _is_model(args.model):
+        if is_model_folder(video) and not is_model_folder(args.model):
             raise ConfigError(
                 f"expected the model first and then the videos, found the model {video} after "
                 "them; swap them"
@@ -269,17 +275,21 @@ def _check_order(args: argparse.Namespace) -> None:
 
 def _predict(args: argparse.Namespace) -> None:
     if args.out is None:
-        model = load_given_model(args, args.device)
+        model = _load_for_videos(args)
         _results(model, args.videos, args.every, args.shown, is_printing=True)
         return
+    from pipelines.labs.inference.model import Prediction
     from pipelines.labs.inference.predict_videos import (
         class_table,
         is_class_table,
         write_class_table,
     )
+    from pipelines.video.unfinished import Unfinished
 
     check_output(args.out, is_class_table)
-    with _all_results(args) as (_, predictions):
+    with Unfinished(args.out, Prediction) as unfinished:
+        model = _load_for_videos(args)
+        predictions = _results(model, args.videos, args.every, args.shown, unfinished=unfinished)
         write_class_table(args.out, class_table(predictions))
     answers = Counter(row.answer or f"({row.remark})" for row in predictions)
     for name, count in answers.most_common():
@@ -291,62 +301,80 @@ def _predict(args: argparse.Namespace) -> None:
 
 
 def _embed(args: argparse.Namespace) -> None:
-    if args.out.suffix.lower() not in PARQUET_ENDINGS:
-        _embed_into_folder(args)
-        return
-    from pipelines.features.table_store import has_embeddings, stamp_versions, write_embeddings
+    from pipelines.features.embed_videos import Request, embed_into
+    from pipelines.features.feature_folder import SETTINGS, FeatureFolder, array_names
+    from pipelines.features.growing_table import GrowingTable
 
-    check_output(args.out, has_embeddings)
-    stamp = stamp_versions(args.videos)
-    with _all_results(args) as (model, predictions):
-        write_embeddings(args.out, predictions, model.description, stamp)
-    print_line(f"{args.out}: {plural(len(predictions), 'embedding')}")
-
-
-def _embed_into_folder(args: argparse.Namespace) -> None:
-    from pipelines.features.feature_folder import SETTINGS, array_names, write_features
-
-    if not args.every:
+    out, videos = args.out, args.videos
+    is_table = out.suffix.lower() in PARQUET_ENDINGS
+    if not is_table and not args.every:
         raise ConfigError(
-            f"-o: expected FILE.parquet, found {args.out}. For a folder with an array of each "
-            "video's segments, add --every, such as --every 0.2s"
+            f"-o: expected FILE.parquet, found {out}. For a folder with an array of each video's "
+            "segments, add --every, such as --every 0.2s"
         )
-    names = array_names(args.videos, args.given_paths)
-    model = load_given_model(args, args.device)
-    num_arrays = write_features(args.out, names, model, args.every, args.shown)
-    print_line(f"{args.out}: {plural(num_arrays, 'array')} of shape (segments, features)")
-    print_line(f"Row t is centred at (t + 0.5) * {args.every:g} s; see {args.out / SETTINGS}")
-
-
-@contextmanager
-def _all_results(args: argparse.Namespace) -> Iterator[tuple[Encoder[Any], list[Any]]]:
-    """Predict all videos, saving progress so that an interrupted command can resume."""
-    from pipelines.features.encoder import Embedding
-    from pipelines.io.unfinished import Unfinished
-    from pipelines.labs.inference.model import Prediction
-
-    model = load_given_model(args, args.device)
-    with Unfinished(args.out, Prediction if model.description.classes else Embedding) as unfinished:
-        predictions = _results(model, args.videos, args.every, args.shown, unfinished=unfinished)
-        yield model, predictions
+    request = Request(_load_for_videos(args), args.every, args.shown)
+    if is_table:
+        with GrowingTable(out, request) as table:
+            table.read_journal(videos)
+            problems = embed_into(table, videos)
+            summary = f"{out}: {plural(table.merge(), 'embedding')}"
+            _report_skipped([*problems.values()], len(videos))
+    else:
+        folder = FeatureFolder(out, request, array_names(videos, args.given_paths))
+        problems = embed_into(folder, videos)
+        _report_skipped([*problems.values()], len(videos))
+        summary = (
+            f"{out}: {plural(len(videos) - len(problems), 'array')} of shape (segments, features)\n"
+            f"Row t is centred at (t + 0.5) * {args.every:g} s; see {out / SETTINGS}"
+        )
+    print_line(summary)
 
 
 def _search(args: argparse.Namespace) -> None:
-    from pipelines.features.search import is_search_page, search, search_page
+    from pipelines.features.search import (
+        hit_table,
+        is_hit_table,
+        is_search_page,
+        search,
+        search_page,
+    )
     from pipelines.features.table_store import open_tables
 
-    check_output(args.out, is_search_page)
-    tables = open_tables(args.index)
-    encoder = load_given_model(args, args.device)
+    is_table = args.out.suffix in (".csv", ".parquet")
+    check_output(args.out, is_hit_table if is_table else is_search_page)
+    tables = [table for path in args.index for table in open_tables(path)]
+    encoder = _load_for_videos(args)
     for table in tables:
         table.check_encoder(encoder.description)
     rankings = search(_results(encoder, args.videos), tables, args.num)
-    write_bytes(args.out, search_page(rankings).encode())
+    if is_table:
+        from pipelines.labs.inference.predict_videos import write_class_table
+
+        write_class_table(args.out, hit_table(rankings))
+    else:
+        write_bytes(args.out, search_page(rankings).encode())
     for query, hits in rankings:
         print_line(query.caption)
         for hit in hits:
             print_line(f"  {hit.similarity:.3f}  {hit.caption}")
-    print_line(f"Report: {args.out}")
+    print_line(f"{'Hits' if is_table else 'Report'}: {args.out}")
+
+
+def _load_for_videos(args: argparse.Namespace) -> Encoder[Any]:
+    model = load_given_model(args, args.device)
+    if model.is_detector and not getattr(args, "every", None):
+        log.warning(
+            "this model is an event detector, and will classify each video as a single event; "
+            "use `motion find` to locate events"
+        )
+    return model
+
+
+def _report_skipped(errors: Sequence[PipelineError], num_videos: int) -> None:
+    for error in errors:
+        log.warning("skipped, %s", error)
+    if len(errors) == num_videos:
+        raise PipelineError(f"none of {num_videos} videos can be used")
 
 
 def _export_backbone(args: argparse.Namespace) -> None:
@@ -365,7 +393,6 @@ def _export_backbone(args: argparse.Namespace) -> None:
 
 def _export_onnx(args: argparse.Namespace) -> None:
     from pipelines.features.network_config import NetworkConfig
-    from pipelines.labs.inference.event_member import Events
     from pipelines.labs.inference.model_folder import ONNX, is_exported_onnx, read_model, student_of
 
     if len(args.models) > 1:
@@ -373,7 +400,7 @@ def _export_onnx(args: argparse.Namespace) -> None:
     path = Path(args.models[0])
     check_model(path)
     model = read_model(path, "cpu", args.backbone)
-    if isinstance(model.members[0], Events):
+    if model.is_detector:
         raise ConfigError(f"{path}: expected a classifier of clips for ONNX, found a detector")
     if not isinstance(model.config.members[0], NetworkConfig):
         folder, student = student_of(model, path)
@@ -405,7 +432,7 @@ def _export(args: argparse.Namespace) -> None:
         _export_onnx(args)
         return
     for model in args.models:
-        if _is_model(model):
+        if is_model_folder(model):
             raise ConfigError(
                 f"{model} is already a model folder; copy it instead, or add --format onnx"
             )
@@ -432,13 +459,7 @@ def _results(
     from pipelines.features.encoder import Unusable
     from pipelines.features.windows import num_parts
     from pipelines.io.progress import Progress
-    from pipelines.labs.inference.event_member import Events
 
-    if not every and any(isinstance(member, Events) for member in model.sources):
-        log.warning(
-            "this model is an event detector, and will classify each video as a single event; "
-            "use `motion find` to locate events"
-        )
     identity = {"model": model.description.digest, "every": every, "shown": shown}
     finished = unfinished.begin(videos, **identity) if unfinished else {}
     by_video = {video: finished.get(video, []) for video in videos}
@@ -462,10 +483,7 @@ def _results(
                 unfinished.add(result)
             if is_printing:
                 print_line(f"{result.video:{width}}  {_answer_line(result)}")
-    for problem in problems:
-        log.warning("skipped, %s", problem.error)
-    if not any(by_video.values()):
-        raise PipelineError(f"none of {len(videos)} videos can be used")
+    _report_skipped([problem.error for problem in problems], len(videos))
     return [result for results in by_video.values() for result in results]
 
 

@@ -9,10 +9,9 @@ import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
-from dataclasses import KW_ONLY, dataclass, field
-from itertools import islice
+from dataclasses import KW_ONLY, dataclass, field, replace
 from pathlib import Path
-from typing import Any, cast
+from typing import Any, Self, cast
 
 import numpy as np
 
@@ -31,7 +30,6 @@ from pipelines.io.arrays import FloatArray
 from pipelines.io.errors import ConfigError, DatasetError, MachineError, UnreadableVideoError
 from pipelines.io.system import slashed
 from pipelines.io.threads import in_order, num_processors
-from pipelines.video.container import video_seconds
 from pipelines.video.frame_size import on_small_frames
 from pipelines.video.frame_times import check_rate
 from pipelines.video.video_paths import list_videos
@@ -58,6 +56,9 @@ class Embedding:
     _: KW_ONLY
     start: float | None = None
     end: float | None = None
+
+    def renamed(self, video: str) -> Self:
+        return replace(self, video=video)
 
     def class_cells(self) -> dict[str, Any]:
         """Return the values of a table's `CLASS_COLUMNS`, which only a classifier has."""
@@ -86,7 +87,9 @@ class Encoder[Result: Embedding = Embedding](ABC):
     sources: Sequence[FrameSource]  # Each gives `encode_window` one part.
     min_side_px = 0  # Shorter side of the smallest training video; 0 if unknown.
     checkpoint_path: Path | None = None  # The `model.pt` of a network that was pretrained here.
-    uses_torch = uses_onnx = False
+    uses_torch = uses_onnx = is_detector = False
+    result_type: type[Embedding] = Embedding
+    class_settings: dict[str, Any] = {}  # noqa: RUF012 - what else decides a classifier's classes
 
     @abstractmethod
     def encode(self, path: Path) -> FloatArray:
@@ -216,10 +219,10 @@ class Encoder[Result: Embedding = Embedding](ABC):
         path = Path(video)
         try:
             check_rate(path)
-            windows = list(split_recording(video_seconds(path), every, shown))
+            windows = split_recording(path, every, shown)
             self._warn_if_small(path)
-            streams = [source.parts(path, windows) for source in self.sources]
-            for parts in islice(zip(*streams, strict=False), first, None):
+            streams = [source.parts(path, windows, first) for source in self.sources]
+            for parts in zip(*streams, strict=False):
                 yield slashed(video), parts
         except (UnreadableVideoError, DatasetError, MachineError) as error:
             yield Unusable(slashed(video), error)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from pipelines.io.system import slashed
 
-MODEL_CONFIG = "config.json"  # A folder with this file is a model.
+MODEL_CONFIG = "config.json"
 BUILTIN = "builtin"  # Name of the embedding that needs no training.
 
 
@@ -24,6 +24,14 @@ def predictions_of(run: Path) -> Path:
                 if folder.parts[-4] in (tested.parents[3] / "settings.json").read_text("utf-8"):
                     return tested
     return run / "test.parquet"
+
+
+def is_model_folder(path: str | Path) -> bool:
+    """Return whether a folder has a model. A folder of videos may have a config.json too."""
+    config = Path(path, MODEL_CONFIG)
+    return config.is_file() and (
+        any(Path(path).glob("*.safetensors")) or b'"weights_sha256"' in config.read_bytes()
+    )
 
 
 def network_without_test(path: Path) -> Path | None:

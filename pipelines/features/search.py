@@ -1,6 +1,6 @@
 """Nearest-neighbour search over video embeddings, and its report."""
 
-import heapq
+import bisect
 import logging
 import math
 from collections.abc import Iterable, Sequence
@@ -9,17 +9,23 @@ from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
+import pandas as pd
 
 from pipelines.features.encoder import Embedding
 from pipelines.features.reports.clips import encoded, rendered
-from pipelines.features.table_store import FeatureTable
+from pipelines.features.table_store import Batch, FeatureTable, as_text, vectors_of
+from pipelines.io.arrays import FloatArray
+from pipelines.io.csv_rows import beginning_of, has_columns
 from pipelines.io.errors import listed
-from pipelines.io.system import absolute
+from pipelines.io.parquet import read_columns
 from pipelines.io.written_files import has_signature
 from pipelines.video.film_strip import film_strip
+from pipelines.video.video_paths import locator
+from pipelines.video.video_versions import Version, is_replaced
 
 TITLE = "Similar videos"
 PREVIEW_SIZE = (120, 160)  # height, width in px
+HIT_COLUMNS = ("query", "rank")
 
 log = logging.getLogger(__name__)
 
@@ -36,7 +42,9 @@ class Match(NamedTuple):
     @property
     def caption(self) -> str:
         interval = "" if self.start is None else f", {self.start:g} to {self.end:g} s"
-        return f"{self.video}{interval}" + (f" ({self.predicted})" if self.predicted else "")
+        return f"{as_text(self.video)}{interval}" + (
+            f" ({self.predicted})" if self.predicted else ""
+        )
 
 
 class Ranking(NamedTuple):
@@ -45,32 +53,72 @@ class Ranking(NamedTuple):
 
 
 def search(queries: Sequence[Embedding], tables: Sequence[FeatureTable], num: int) -> list[Ranking]:
-    """Return the `num` most similar rows for each query, excluding those of the query's file."""
+    """Return the `num` most similar rows for each query, reading the tables batch by batch.
+
+    The query's own file is left out, and so are videos that have changed since they were embedded.
+    """
     rankings = [
         Ranking(Match(query.video, None, None, query.class_cells().get("predicted", "")), [])
         for query in queries
     ]
     query_vectors = np.stack([query.embedding for query in queries])
+    collector = _HitCollector(num)
     for table in tables:
-        if replaced := table.replaced_videos():
-            log.warning(
-                f"{table.path}: left out videos that have changed: {listed(replaced, 5)}. Run "
-                "motion embed again"
-            )
         for batch in table.batches():
-            rows = [*batch.rows()]
-            for ranking, similarities in zip(
-                rankings, query_vectors @ batch.vectors.T, strict=True
-            ):
-                excluded = {*map(absolute, [ranking.query.video, *replaced])}
-                candidates = (
-                    Match(row.video, row.start, row.end, getattr(row, "predicted", ""), similarity)
-                    for row, similarity in zip(rows, similarities.tolist(), strict=True)
-                    if absolute(row.video) not in excluded
-                )
-                hits = [*ranking.hits, *candidates]
-                ranking.hits[:] = heapq.nlargest(num, hits, key=lambda hit: hit.similarity)
+            cells = batch.drop_columns("embedding")
+            for ranking, scores in zip(rankings, query_vectors @ vectors_of(batch).T, strict=True):
+                collector.add(ranking, table, cells, scores)
+    if replaced := [path for path, is_changed in collector.paths.values() if is_changed]:
+        names = listed(replaced, 5)
+        log.warning(f"left out videos that have changed: {names}. Run motion embed again")
     return rankings
+
+
+class _HitCollector:
+    """Keeps the best `num` rows. Only the videos of rows that get that far are checked."""
+
+    def __init__(self, num: int) -> None:
+        self._num, self._locate = num, locator()
+        # By table and stored path: the path from here, and whether the video has changed.
+        self.paths: dict[tuple[Path, str], tuple[str, bool]] = {}
+        self._added: set[object] = set()  # Several tables may have the same row.
+
+    def add(self, ranking: Ranking, table: FeatureTable, cells: Batch, scores: FloatArray) -> None:
+        query, hits = ranking
+        query_location = self._locate(as_text(query.video))
+        for index in np.argsort(-scores, kind="stable").tolist():
+            if len(hits) == self._num and scores[index] <= hits[-1].similarity:
+                return
+            (row,) = cells.slice(index, 1).to_pylist()
+            if (source := (table.path, row["video"])) not in self.paths:
+                version = Version(row["digest"], row["status"])
+                path = table.path_of(row["video"], version)
+                self.paths[source] = path, is_replaced(path, version)
+            video, is_changed = self.paths[source]
+            key = query_location, self._locate(video), row["start"], row["end"]
+            if not is_changed and key[1] != query_location and key not in self._added:
+                self._added.add(key)
+                hit = Match(video, *key[2:], row.get("predicted", ""), float(scores[index]))
+                bisect.insort(hits, hit, key=lambda hit: -hit.similarity)
+                del hits[self._num :]
+
+
+def hit_table(rankings: Iterable[Ranking]) -> pd.DataFrame:
+    """Tabulate the hits. Only those of a classifier's table have the column `predicted`."""
+    rows = [
+        (as_text(query.video), rank, *hit)
+        for query, hits in rankings
+        for rank, hit in enumerate(hits, start=1)
+    ]
+    table = pd.DataFrame(rows, columns=[*HIT_COLUMNS, *Match._fields])
+    table = table.astype({"start": float, "end": float})
+    return table if table["predicted"].any() else table.drop(columns="predicted")
+
+
+def is_hit_table(path: Path) -> bool:
+    if path.suffix == ".csv":
+        return has_columns(beginning_of(path), HIT_COLUMNS)
+    return {*HIT_COLUMNS} <= {*read_columns(path)}
 
 
 def is_search_page(path: Path) -> bool:

@@ -1,38 +1,41 @@
 """Tables of features: Parquet files with a row for each video or segment."""
 
 import json
+import os
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
-import pandas as pd
 import pyarrow as pa
-from pyarrow.parquet import read_metadata
+import pyarrow.parquet as pq
 
 from pipelines.features.encoder import Embedding
 from pipelines.features.encoder_description import Description
-from pipelines.features.video_versions import is_replaced, version_of
 from pipelines.io import csv_rows
 from pipelines.io.arrays import FloatArray
-from pipelines.io.atomic import sibling
-from pipelines.io.backups import back_up_file
-from pipelines.io.errors import ConfigError, ContractError, listed
+from pipelines.io.atomic import atomic_path, sibling
+from pipelines.io.errors import ConfigError, ContractError, listed, raise_machine_error
 from pipelines.io.file_identity import file_digest
 from pipelines.io.former_outputs import list_former_models
 from pipelines.io.parquet import (
-    Schema,
     read_columns,
     read_stamp,
-    read_table,
     schema_of,
-    write_table,
 )
 from pipelines.io.system import slashed
+from pipelines.io.upgrade.shards import TABLE_FORMAT
+from pipelines.io.upgrade.video_versions import table_versions
+from pipelines.video.video_versions import UNKNOWN, Version, is_replaced
 
 CLASS_COLUMNS = ("predicted", "probabilities")
+BATCH_SIZE = 1000  # Rows in memory at a time, and in a row group.
+# The only metadata that pandas keeps, if a user adds a column and saves the table again.
+PANDAS_ATTRS = "PANDAS_ATTRS"
+
+type Batch = pa.RecordBatch
 
 
 class FeatureRow(NamedTuple):
@@ -40,8 +43,8 @@ class FeatureRow(NamedTuple):
 
     Only a classifier's table has `predicted` and `probabilities`. The file's stamp (metadata) has
     the name of the `encoder`; `model`, the digest of its weights; its `settings` and any `classes`,
-    as JSON; and `folder`, the base of the paths. `motion embed` adds `versions`, a JSON object with
-    each video's digest, size and mtime.
+    as JSON; `request`, with the lengths of segments and windows; and `folder`, the base of the
+    paths.
     """
 
     video_id: str  # Id of the video, or its path if it belongs to no dataset.
@@ -51,60 +54,91 @@ class FeatureRow(NamedTuple):
     predicted: str  # The most probable class; empty for an out-of-distribution video.
     probabilities: list[float]  # Probability of each class; they sum to 1.
     embedding: list[float]  # A unit vector. Similar videos have a large dot product.
+    digest: str  # Hash of the video's content; empty in the workflow's predictions.
+    status: str  # The file's size and times, which save computing that hash again.
 
 
-def table_schema(has_classes: bool) -> Schema:
+def table_schema(has_classes: bool) -> pa.Schema:
     fields = schema_of(FeatureRow)
     return pa.schema(field for field in fields if has_classes or field.name not in CLASS_COLUMNS)
 
 
 def has_embeddings(path: Path) -> bool:
-    """Return whether a file is from `write_embeddings`, even with added columns.
+    """Return whether a file is from `write_batches`, even with added columns.
 
     Raises:
         NewerFormatError: If a later release wrote it.
     """
-    if columns := read_columns(path):
-        with suppress(ContractError):
-            read_stamp(path)
-    return {"video_id", "video", "embedding"} <= {*columns}
+    with suppress(ContractError, ValueError):
+        has_columns = {"video", "start", "end", "embedding"} <= {*read_columns(path)}
+        return has_columns and {"model", "folder"} <= _read_stamp(path).keys()
+    return False
 
 
-def stamp_versions(videos: Sequence[str]) -> dict[str, str]:
-    """Return metadata with each video's digest, so that replaced videos can be detected later."""
-    return {"versions": json.dumps({as_text(video): version_of(video) for video in videos})}
+def _read_stamp(path: Path) -> dict[str, str]:
+    attributes = (pq.read_schema(path).metadata or {}).get(PANDAS_ATTRS.encode(), "{}")
+    return read_stamp(path) or dict(json.loads(attributes))
 
 
-def write_embeddings(
-    path: Path,
-    results: Sequence[Embedding],
-    description: Description,
-    stamp: Mapping[str, str],
-    video_ids: Sequence[str] | None = None,
-) -> None:
-    """Write a table; `video_ids` default to the videos' paths."""
-    videos = [as_text(row.video) for row in results]
-    rows = [
-        vars(row) | row.class_cells() | {"video_id": video_id, "video": video}
-        for video_id, video, row in zip(video_ids or videos, videos, results, strict=True)
+def as_batch(rows: Sequence[tuple[Embedding, Version]], schema: pa.Schema) -> Batch:
+    """Convert embeddings and their videos' versions to columns. A `video_id` is the path."""
+    cells = [
+        vars(row) | row.class_cells() | version._asdict() | {"video_id": name, "video": name}
+        for row, version in rows
+        for name in [as_text(row.video)]
     ]
-    if path.is_file() and not {*read_columns(path)} <= {*FeatureRow._fields}:
-        back_up_file(path, f"{path} had further columns")
-    schema = table_schema(bool(description.classes))
-    stamp = {**stamp, **description.as_stamp(), "folder": Path.cwd().as_posix()}
-    write_table(path, pd.DataFrame(rows, columns=schema.names), schema, stamp)
+    return pa.RecordBatch.from_pylist(cells, schema)
 
 
-class Batch(NamedTuple):
-    """Consecutive rows of a table."""
+def with_texts(batch: Batch, **columns: Sequence[str]) -> Batch:
+    """Replace or add columns of text."""
+    batch = batch.drop_columns([name for name in columns if name in batch.schema.names])
+    for name, texts in columns.items():
+        batch = batch.append_column(name, pa.array(texts, pa.string()))
+    return batch
 
-    cells: pd.DataFrame  # All columns but `embedding`. Paths are valid in the working directory.
-    vectors: FloatArray  # (rows, E)
 
-    def rows(self) -> Iterator[Any]:
-        """Yield named tuples, with None as the `start` and `end` of a whole video."""
-        cells = self.cells.astype({"start": object, "end": object})
-        return iter(cells.where(cells.notna(), None).itertuples(index=False))
+def vectors_of(batch: Batch) -> FloatArray:
+    """Return the column `embedding` as a matrix (rows, E)."""
+    return np.asarray(batch["embedding"].flatten(), np.float32).reshape(len(batch), -1)
+
+
+def write_batches(
+    path: Path, batches: Iterable[Batch], schema: pa.Schema, stamp: Mapping[str, str]
+) -> int:
+    """Write a table whose paths start in the working directory; return its number of rows.
+
+    A column that a batch lacks is null there.
+    """
+    stamp, num_rows = {**stamp, "folder": Path.cwd().as_posix()}, 0
+    metadata = dict.fromkeys(["stamp", PANDAS_ATTRS], json.dumps(stamp))
+    schema = schema.with_metadata(metadata | {"format": str(TABLE_FORMAT)})
+    # Vectors don't compress, and trying takes several times as long as writing them.
+    others = [name for name in schema.names if name != "embedding"]
+    options: dict[str, object] = {
+        "compression": dict.fromkeys(others, "snappy"),
+        "write_statistics": others,
+    }
+    options |= {"use_dictionary": others, "write_batch_size": 2**16, "write_page_checksum": True}
+    with atomic_path(path) as partial, pq.ParquetWriter(partial, schema, **options) as writer:
+        for batch in filter(len, batches):
+            cells = dict(zip(batch.schema.names, batch.columns, strict=True))
+            columns = [cells.get(name, pa.nulls(len(batch))) for name in schema.names]
+            writer.write_batch(pa.record_batch(columns, schema.names).cast(schema))
+            num_rows += len(batch)
+    return num_rows
+
+
+def read_batches(path: Path, columns: Sequence[str] | None = None) -> Iterator[Batch]:
+    """Read a Parquet file in flat memory, whatever the size of its row groups."""
+    options = {"page_checksum_verification": True, "pre_buffer": False, "buffer_size": 2**20}
+    try:
+        with pq.ParquetFile(path, **options) as file:
+            yield from file.iter_batches(BATCH_SIZE, columns=columns, use_threads=False)
+    except (OSError, ValueError, pa.ArrowException) as error:
+        if isinstance(error, OSError):
+            raise_machine_error(error, path)
+        raise ContractError(f"{path} is damaged ({error}); restore or delete it") from error
 
 
 class FeatureTable:
@@ -112,32 +146,58 @@ class FeatureTable:
 
     def __init__(self, path: Path) -> None:
         if not has_embeddings(path):
-            raise _no_embeddings(path, "another file or a damaged one")
-        self.path, self._stamp = path, read_stamp(path)
-        self.description = Description.of_stamp(self._stamp)
+            raise _no_embeddings(path, "another file, a damaged one or one without its metadata")
+        self.path, self.stamp = path, _read_stamp(path)
+        self.description = Description.of_stamp(self.stamp)
+        self._folder, self._here = Path(self.stamp["folder"]), Path.cwd()
+        self._is_from_here = self._folder == self._here
 
     def check_encoder(self, description: Description) -> None:
         """Raise a ConfigError unless an encoder's vectors are comparable with the table's."""
         if not description.is_comparable(self.description):
             raise ConfigError(
-                f"{self.path}: expected embeddings of this model, found those of another; "
-                f"{_advise_former_model(self._stamp)}run motion embed again"
+                f"{self.path}: expected embeddings of this model, found those of "
+                f"{self.description.name or 'another'}; {_advise_former_model(self.stamp)}run "
+                "motion embed again, with another -o"
             )
 
-    def batches(self) -> Iterator[Batch]:
-        schema = table_schema("predicted" in read_columns(self.path))
-        frame = read_table(self.path, schema, "predict_videos")
-        folder, here = Path(self._stamp["folder"]), Path.cwd()
-        paths = {video: _from_here(folder, video, here) for video in frame["video"].unique()}
-        cells = frame.drop(columns="embedding").assign(video=frame["video"].map(paths))
-        if len(frame):
-            yield Batch(cells, np.stack(frame["embedding"].tolist()))
+    @property
+    def num_rows(self) -> int:
+        return int(pq.read_metadata(self.path).num_rows)
 
-    def replaced_videos(self) -> list[str]:
-        folder, here = Path(self._stamp["folder"]), Path.cwd()
-        versions = json.loads(self._stamp.get("versions", "{}"))
-        versions = {_from_here(folder, video, here): versions[video] for video in versions}
-        return [video for video, version in versions.items() if is_replaced(video, version)]
+    def request_values(self) -> dict[str, Any]:
+        """Return the lengths of the segments and windows, and the settings of a classifier."""
+        if "request" in self.stamp:
+            return dict(json.loads(self.stamp["request"]))
+        batch = next(read_batches(self.path, ["start"]), None)
+        has_segments = batch is not None and batch["start"].null_count < len(batch)
+        return {"window_seconds": "no record of it" if has_segments else None}
+
+    def added_fields(self) -> list[pa.Field]:
+        """Return the columns that a user has added."""
+        return [
+            field for field in pq.read_schema(self.path) if field.name not in FeatureRow._fields
+        ]
+
+    def batches(self, columns: Sequence[str] | None = None) -> Iterator[Batch]:
+        """Yield the rows in batches, which always have `digest` and `status`."""
+        versions = table_versions(self.stamp)
+        for batch in read_batches(self.path, columns and [*columns, *Version._fields]):
+            if "digest" in batch.schema.names:
+                yield batch
+            else:
+                pairs = [versions.get(video, UNKNOWN) for video in batch["video"].to_pylist()]
+                digests, statuses = zip(*pairs, strict=True)
+                yield with_texts(batch, digest=digests, status=statuses)
+
+    def path_of(self, video: str, version: Version = UNKNOWN) -> str:
+        """Make a stored path valid in the working directory, also after the project has moved."""
+        if self._is_from_here:
+            return video
+        path = self._folder / video
+        if not path.exists() and Path(video).exists() and not is_replaced(video, version):
+            return video
+        return slashed(path.relative_to(self._here) if path.is_relative_to(self._here) else path)
 
 
 def open_tables(path: Path) -> list[FeatureTable]:
@@ -165,7 +225,7 @@ def _list_shards(folder: Path) -> list[Path]:
     fitting = [
         shards
         for shards in sets.values()
-        if sum(read_metadata(file).num_rows for file in shards) == num_rows
+        if sum(pq.read_metadata(file).num_rows for file in shards) == num_rows
     ]
     if len(fitting) != 1:
         names = listed([f"*-of-{num_shards}.parquet" for num_shards in sets])
@@ -190,15 +250,5 @@ def _advise_former_model(metadata: Mapping[str, str]) -> str:
 
 
 def as_text(path: str) -> str:
-    """Return a path with forward slashes, and with "?" for undecodable bytes."""
-    return slashed(path).encode(errors="replace").decode()
-
-
-def _from_here(folder: Path, video: str, here: Path) -> str:
-    """Resolve a path stored relative to `folder`, allowing for a project that has since moved."""
-    if folder == here and not Path(video).is_absolute():
-        return video
-    path = folder / video
-    if not path.exists() and (here / video).exists():
-        return video
-    return slashed(path.relative_to(here) if path.is_relative_to(here) else path)
+    """Return a path with forward slashes, and with escapes for undecodable bytes."""
+    return os.fsencode(slashed(path)).decode(errors="backslashreplace")

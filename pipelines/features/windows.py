@@ -3,6 +3,7 @@
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -12,6 +13,9 @@ from numpy.typing import NDArray
 from pipelines.io.errors import DatasetError, MachineError, UnreadableVideoError
 from pipelines.video.container import video_seconds
 from pipelines.video.decoding import FrameArray, VideoReader
+
+# Enough for 23 days in segments of 0.2 s, whose features would take about 100 GB.
+MAX_SEGMENTS = 10_000_000
 
 
 class Window(NamedTuple):
@@ -41,6 +45,8 @@ class Part(NamedTuple):
 class FrameSource(ABC):
     """The decoding and per-frame preprocessing for one kind of features."""
 
+    can_seek = True  # False if `stream` depends on frames long before a window.
+
     @abstractmethod
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
         """Open a video at the frame size and rate that the features need.
@@ -56,8 +62,8 @@ class FrameSource(ABC):
         """Yield each frame's time and per-frame data; `seconds` is the window length."""
         return ((frame.seconds, self.to_buffered(frame.pixels)) for frame in reader.timed())
 
-    def parts(self, path: Path, windows: Sequence[Window]) -> Iterator[Part]:
-        """Yield the frames of each window, holding only one window in memory.
+    def parts(self, path: Path, windows: Sequence[Window], first: int = 0) -> Iterator[Part]:
+        """Yield the frames of each window from the `first`, holding only one in memory.
 
         Raises:
             UnreadableVideoError: After the last window that could be read.
@@ -65,45 +71,67 @@ class FrameSource(ABC):
         buffer: deque[tuple[float, Any]] = deque()
         length = windows[0].shown_to - windows[0].shown_from
         with self.open(path, length) as reader:
+            if self.can_seek and 0 < first < len(windows):
+                reader.start_at(windows[first].shown_from)
             upcoming = self.stream(reader, length)
-            for window in windows:
+            for window in islice(windows, first, None):
                 while not buffer or buffer[-1][0] < window.shown_to:
                     next_frame = next(upcoming, None)
                     if next_frame is None:
                         break
                     buffer.append(next_frame)
-                # Keep the frame that is displayed at the start of the window.
-                while len(buffer) > 1 and buffer[1][0] <= window.shown_from:
-                    buffer.popleft()
+                    _drop_before(buffer, window.shown_from)
+                _drop_before(buffer, window.shown_from)
                 if buffer[-1][0] + 1 / reader.fps <= window.start:
                     return  # The file is shorter than its header states.
                 frames = [frame for time, frame in buffer if time < window.shown_to]
                 yield Part(frames, reader.fps, path, window)
 
 
-def split_recording(seconds: float, every: float, shown: float) -> Iterator[Window]:
-    """Split a recording into consecutive segments of `every` seconds, each with its context window.
+def _drop_before(buffer: deque[tuple[float, Any]], seconds: float) -> None:
+    """Drop the frames before the one that is displayed at a time."""
+    while len(buffer) > 1 and buffer[1][0] <= seconds:
+        buffer.popleft()
+
+
+class Windows(Sequence[Window]):
+    """Consecutive segments of `every` seconds, each with its context window; computed on demand.
 
     The last segment absorbs the remainder, so it is up to half a segment longer or shorter.
 
-    >>> [(part.start, part.end) for part in split_recording(3.2, every=1, shown=2)]
+    >>> [(part.start, part.end) for part in Windows(3.2, every=1, shown=2)]
     [(0, 1), (1, 2), (2, 3.2)]
-    >>> [(part.shown_from, part.shown_to) for part in split_recording(4, every=1, shown=2)]
+    >>> [(part.shown_from, part.shown_to) for part in Windows(4, every=1, shown=2)]
     [(0, 2), (0.5, 2.5), (1.5, 3.5), (2, 4)]
     """
-    last = max(1, round(seconds / every)) - 1
-    for number in range(last + 1):
-        start = number * every
-        end = seconds if number == last else start + every
+
+    def __init__(self, seconds: float, every: float, shown: float) -> None:
+        self._seconds, self._every, self._shown = seconds, every, shown
+
+    def __len__(self) -> int:
+        return max(1, round(self._seconds / self._every))
+
+    def __getitem__(self, index: int) -> Window:  # type: ignore[override] # no slices
+        number, seconds, shown = range(len(self))[index], self._seconds, self._shown
+        start = number * self._every
+        end = seconds if number == len(self) - 1 else start + self._every
         shown_from = max(0, min((start + end - shown) / 2, seconds - shown))
-        yield Window(start, end, shown_from, min(seconds, max(end, shown_from + shown)))
+        return Window(start, end, shown_from, min(seconds, max(end, shown_from + shown)))
+
+
+def split_recording(path: Path, every: float, shown: float) -> Windows:
+    seconds = video_seconds(path)
+    if seconds / every > MAX_SEGMENTS:
+        raise DatasetError(
+            f"{path}: expected at most {MAX_SEGMENTS:,} segments, found {seconds:,.0f} s in "
+            f"segments of {every:g} s. Choose longer ones, or repair the video's timestamps"
+        )
+    return Windows(seconds, every, shown)
 
 
 def num_parts(path: Path, every: float | None) -> int:
     """Return the number of results that `Encoder.results` yields for a video."""
-    if every is None:
-        return 1
     try:
-        return sum(1 for _ in split_recording(video_seconds(path), every, every))
+        return len(split_recording(path, every, every)) if every else 1
     except UnreadableVideoError, DatasetError, MachineError:
         return 1

@@ -5,12 +5,12 @@ checksum. Such an output is overwritten only if it still has that checksum.
 """
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
-from pipelines.io.atomic import atomic_path, check_closed, sibling
+from pipelines.io.atomic import atomic_path, check_closed, rename, sibling
 from pipelines.io.errors import ConfigError, PipelineError, raise_machine_error
 from pipelines.io.file_identity import digest_of, file_digest
 
@@ -19,6 +19,28 @@ RECORDS = ".motion"
 
 def _record_path(path: Path) -> Path:
     return sibling(path.parent / RECORDS / path.name, f"{path.name}.written")
+
+
+def list_origins(folder: Path) -> Iterator[tuple[Path, dict[str, Any]]]:
+    """Yield the files below a folder that have an origin, without checking them for edits."""
+    for record in folder.glob(f"**/{RECORDS}/*.written"):
+        with suppress(FileNotFoundError, ValueError, KeyError, TypeError):
+            yield record.parents[1] / record.stem, dict(json.loads(record.read_bytes())["origin"])
+
+
+def adopt_file(source: Path, path: Path, origin: Mapping[str, Any]) -> None:
+    """Rename a finished file to `path`, or keep it there, and record it like `write_files`."""
+    record = {"sha256": file_digest(source), "origin": origin}
+    with atomic_path(_record_path(path)) as partial:
+        partial.write_bytes(json.dumps(record).encode())
+        if source != path:
+            path.unlink(missing_ok=True)
+    rename(source, path)
+
+
+def remove_file(path: Path) -> None:
+    path.unlink(missing_ok=True)
+    _record_path(path).unlink(missing_ok=True)
 
 
 def origin_of(path: Path) -> dict[str, Any] | None:

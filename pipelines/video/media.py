@@ -94,7 +94,10 @@ class MediaFile:
     def open(self, decodes_photo: bool = True) -> InputContainer:
         source: MediaFile | io.BytesIO = self
         self.seek(0)
-        start, suffix = self.read(21), self._path.suffix.lower()
+        start, suffix = self.read(262), self._path.suffix.lower()
+        # FFmpeg would read the videos in an uncompressed tar or zip file as one video.
+        if start[257:] == b"ustar" or start.startswith(b"PK\3\4"):
+            raise UnreadableVideoError("unreadable", f"{self._path} is an archive; unpack it")
         # FFmpeg can't decode animated WebP.
         is_animated = start[8:16] == b"WEBPVP8X" and start[20] & 2
         if (decodes_photo or is_animated) and suffix in IMAGES.extensions and not self.frames:

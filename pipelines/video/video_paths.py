@@ -3,16 +3,21 @@
 import glob
 import logging
 import os
+import re
 from collections import Counter
 from collections.abc import Callable, Sequence
+from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
+from pipelines.io.atomic import decoded
 from pipelines.io.errors import ConfigError
 from pipelines.io.system import IS_WINDOWS, slashed
 from pipelines.video.frame_folders import frames_in
 from pipelines.video.pause_setting import PAUSES_FILE
 from pipelines.video.video_files import describe_ignored_files, find_video_files, is_overlay
+
+LIST_SUFFIX = ".txt"
 
 log = logging.getLogger(__name__)
 
@@ -24,6 +29,16 @@ class FolderContent(NamedTuple):
 
 def _with_tables(folder: Path, videos: list[Path]) -> FolderContent:
     return FolderContent(videos, [*folder.glob("*.csv")])
+
+
+def listed_paths(paths: Sequence[str]) -> list[str]:
+    """Replace text files with the paths in their lines, if all paths are text files."""
+    if not all(path.lower().endswith(LIST_SUFFIX) and Path(path).is_file() for path in paths):
+        return [*paths]
+    texts = (decoded(path, path.read_bytes(), ConfigError)[0] for path in map(Path, paths))
+    if not (lines := [line for text in texts for line in re.split("[\r\n]", text) if line.strip()]):
+        raise ConfigError(f"expected the paths of videos in {', '.join(paths)}, found none")
+    return lines
 
 
 def list_videos(
@@ -59,11 +74,22 @@ def list_videos(
     if not videos:
         raise ConfigError(f"expected {kind} in {', '.join(paths)}, found none")
     # A video may be named on its own and through its folder, or by different paths.
-    by_location: dict[str, str] = {}
+    by_location, locate = dict[str, str](), locator()
     for video in videos:
-        location = Path(video).parent.resolve() / Path(video).name
-        by_location.setdefault(os.path.normcase(location), slashed(video))
+        by_location.setdefault(locate(video), slashed(video))
     return [*by_location.values()]
+
+
+def locator() -> Callable[[str], str]:
+    """Return a function that gives one text for all paths to a file, except for links to it."""
+    resolve = lru_cache(1024)(os.path.realpath)
+
+    def locate(video: str) -> str:
+        folder, name = os.path.split(video)
+        is_named = name not in ("", ".", "..")
+        return os.path.normcase(f"{resolve(folder)}/{name}" if is_named else resolve(video))
+
+    return locate
 
 
 def existing_paths(paths: Sequence[str]) -> list[str]:

@@ -32,6 +32,11 @@ def clips():
 def command():
     def embed(name):
         arguments = name, str(videos_to_decode()[0]), "--device", "cpu", "-o", "features.parquet"
-        return lambda: cpu_seconds_of("pipelines.cli.main", "embed", *arguments, folder=Path())
+
+        def run():
+            Path("features.parquet").unlink(missing_ok=True)
+            return cpu_seconds_of("pipelines.cli.main", "embed", *arguments, folder=Path())
+
+        return run
 
     return Contest(embed("builtin"), embed(PEER), 2, has_warm_up=False)

@@ -12,7 +12,6 @@ import pandas as pd
 from pipelines.features.encoder import Encoder, usable
 from pipelines.io.errors import ConfigError, listed, option, warn_of_unused
 from pipelines.io.file_identity import file_key
-from pipelines.io.unfinished import Unfinished
 from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.labs.annotations.bouts import NO_CRITERION
 from pipelines.labs.annotations.observed_file import SIGNATURE, observed_path, read_intact_sidecar
@@ -56,6 +55,7 @@ from pipelines.labs.observations.variables import VariableTable
 from pipelines.labs.tracks.track_files import find_track_files
 from pipelines.labs.web_pages.build_new_recordings_page import detections_report
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS
+from pipelines.video.unfinished import Unfinished
 
 log = logging.getLogger(__name__)
 

@@ -18,7 +18,6 @@ from pipelines.io.file_identity import size_and_time
 from pipelines.io.progress import Progress
 from pipelines.io.system import interruptible
 from pipelines.io.threads import num_processors, on_a_core
-from pipelines.io.unfinished import Unfinished
 from pipelines.io.upgrade.reviews import DETECTIONS_MIGRATIONS
 from pipelines.labs.annotations.intervals import Span
 from pipelines.labs.annotations.search_record import SearchRecord
@@ -53,6 +52,7 @@ from pipelines.labs.tracks.track_reading import read_box_warnings
 from pipelines.labs.tracks.tracks import CropMode
 from pipelines.video.frame_size import on_small_frames
 from pipelines.video.pause_setting import read_pause_setting
+from pipelines.video.unfinished import Unfinished
 
 # For detection with a clip classifier: the window step, and the minimum probability of an event.
 PART_SECONDS, MIN_PROBABILITY = 0.5, 0.7

@@ -8,6 +8,7 @@ from pipelines.features.encoder_names import (
     BUILTIN,
     MODEL_CONFIG,
     is_builtin,
+    is_model_folder,
     is_published_encoder,
     network_without_test,
     only_embeds,
@@ -28,16 +29,17 @@ def split_model(paths: Sequence[str]) -> tuple[str, list[str]]:
     """
     from pipelines.video.frame_folders import frames_in
     from pipelines.video.video_files import VIDEOS, find_video_files
+    from pipelines.video.video_paths import LIST_SUFFIX
 
     name, *others = paths
     first = Path(name)
-    is_model = only_embeds(name) or any((first / f).is_file() for f in (MODEL_CONFIG, "model.pt"))
+    is_model = only_embeds(name) or is_model_folder(first) or (first / "model.pt").is_file()
     if is_model and others:
         return name, others
     if first.is_dir():
         is_video = any(find_video_files(first)) or bool(frames_in(first))
     else:
-        is_video = first.suffix.lower() in VIDEOS.extensions
+        is_video = first.suffix.lower() in {*VIDEOS.extensions, LIST_SUFFIX}
     if is_model and not is_video:
         raise ConfigError(f"expected videos after the model {name}, found none")
     return (BUILTIN, [*paths]) if is_video or not others else (name, others)

@@ -8,7 +8,15 @@ import numpy as np
 import pandas as pd
 
 from pipelines.features.encoder import Unusable
-from pipelines.features.table_store import FeatureTable, as_text, write_embeddings
+from pipelines.features.table_store import (
+    FeatureTable,
+    as_batch,
+    as_text,
+    table_schema,
+    vectors_of,
+    with_texts,
+    write_batches,
+)
 from pipelines.io.atomic import atomic_path
 from pipelines.io.backups import back_up_file
 from pipelines.io.command import Arguments, Files, Output, log, run
@@ -19,10 +27,11 @@ from pipelines.io.parquet import read_columns
 from pipelines.io.progress import Progress
 from pipelines.labs.annotations.annotation_table import NEEDED
 from pipelines.labs.annotations.columns import column_names
-from pipelines.labs.inference.model import Prediction
+from pipelines.labs.inference.model import Model, Prediction
 from pipelines.labs.inference.model_folder import read_model
 from pipelines.video.probed_files import read_probed
 from pipelines.video.video_files import path_cell
+from pipelines.video.video_versions import UNKNOWN
 
 REMARK = "remark"
 
@@ -33,17 +42,29 @@ def read_results(path: Path) -> list[Prediction]:
     classes = table.description.classes
     return [
         Prediction(
-            row.video,
+            table.path_of(row["video"]),
             embedding,
-            row.predicted or classes[int(row.probabilities.argmax())],
-            dict(zip(classes, row.probabilities.tolist(), strict=True)),
-            not row.predicted,
-            start=row.start,
-            end=row.end,
+            row["predicted"] or classes[int(np.argmax(row["probabilities"]))],
+            dict(zip(classes, row["probabilities"], strict=True)),
+            not row["predicted"],
+            start=row["start"],
+            end=row["end"],
         )
         for batch in table.batches()
-        for row, embedding in zip(batch.rows(), batch.vectors, strict=True)
+        for row, embedding in zip(
+            batch.drop_columns("embedding").to_pylist(), vectors_of(batch), strict=True
+        )
     ]
+
+
+def write_results(
+    path: Path, results: Mapping[str, Prediction], model: Model, stamp: Mapping[str, str]
+) -> None:
+    """Write predictions, given by video id, with their embeddings."""
+    schema = table_schema(has_classes=True)
+    batch = as_batch([(row, UNKNOWN) for row in results.values()], schema)
+    stamp = {**stamp, **model.description.as_stamp()}
+    write_batches(path, [with_texts(batch, video_id=[*results])], schema, stamp)
 
 
 class ClassRow(NamedTuple):
@@ -153,9 +174,8 @@ def main(args: PredictVideos) -> None:
             else:
                 predictions[video_id] = result
             progress.advance()
-    usable = [video_id for video_id in paths if video_id in predictions]
-    rows = [predictions[key] for key in usable]
-    write_embeddings(args.out, rows, model.description, args.stamp(), usable)
+    usable = {video_id: predictions[video_id] for video_id in paths if video_id in predictions}
+    write_results(args.out, usable, model, args.stamp())
 
 
 if __name__ == "__main__":

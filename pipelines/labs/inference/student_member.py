@@ -108,7 +108,7 @@ def read_pairs(path: Path, has_timed_pairs: bool, num_pairs: int = NUM_PAIRS) ->
 
 
 class StudentMember(Member):
-    uses_onnx = True
+    uses_onnx, can_seek = True, False
 
     def __init__(self, config: StudentConfig, arrays: Arrays) -> None:
         self.config, self.graph = config, arrays[GRAPH].tobytes()

@@ -120,17 +120,21 @@ def test_a_command_replaces_its_own_output(project, line):
 @pytest.mark.parametrize(
     "edit", [lambda table: table.assign(cluster=1), lambda table: table.drop(columns="video_id")]
 )
-def test_a_table_whose_columns_a_script_has_changed_is_kept_and_replaced(project, edit):
+def test_a_table_whose_columns_a_script_has_changed_is_not_lost(project, edit):
     with pytest.raises(PipelineError, match="another file"):
         run("predict model clips -o index.parquet")
     run("predict model clips -o out.csv")
     pd.read_csv("out.csv")[["video", "predicted"]].to_csv("out.csv")
     edit(pd.read_parquet("index.parquet")).to_parquet("index.parquet")
+    edited, before = Path("out.csv").read_bytes(), pd.read_parquet("index.parquet")
+    Path(before["video"][0]).touch()
 
-    for command, name in (("predict", "out.csv"), ("embed", "index.parquet")):
-        edited = Path(name).read_bytes()
-        run(f"{command} model clips -o {name}")
-        assert Path(f"{name}.1.bak").read_bytes() == edited != Path(name).read_bytes()
+    run("predict model clips -o out.csv")
+    run("embed model clips -o index.parquet")
+
+    assert Path("out.csv.1.bak").read_bytes() == edited != Path("out.csv").read_bytes()
+    kept = [name for name in before if name != "status"]
+    pd.testing.assert_frame_equal(pd.read_parquet("index.parquet")[kept], before[kept])
 
 
 @pytest.mark.slow

@@ -3,6 +3,7 @@
 import os
 import sys
 from contextlib import suppress
+from pathlib import Path
 
 import numpy as np
 import pandas as pd
@@ -10,8 +11,8 @@ import pytest
 
 from pipelines.io.errors import PipelineError
 from pipelines.io.system import lock
-from pipelines.io.unfinished import Unfinished
 from pipelines.labs.inference.model import Model, Prediction
+from pipelines.video.unfinished import Unfinished
 
 
 @pytest.fixture
@@ -75,7 +76,7 @@ def test_results_of_changed_files_and_other_options_are_forgotten(tmp_path):
     # The end of a line that a killed process was writing.
     with (tmp_path / "x.csv.unfinished").open("a") as file:
         file.write('{"video": "')
-    assert len(known(model="1")) == 2
+    assert len(known(model="1")) == len(known(model="1")) == 1
     assert known(model="2") == []
     (tmp_path / "a.avi").write_text("b b")
     assert known(model="2") == []
@@ -98,3 +99,25 @@ def test_two_commands_do_not_write_the_same_file(tmp_path):
             Unfinished(tmp_path / "x.csv", Prediction),
         ):
             pass
+
+
+def test_a_run_that_fails_or_has_other_options_loses_nothing(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("a.avi").write_text("a")
+    saved = Prediction("a.avi", np.float32([1, 0]), "kick", {"kick": 1.0})
+
+    def stopped_run():
+        return Unfinished(Path("x.csv"), Prediction)
+
+    for model in ("1", "2"):
+        with suppress(KeyboardInterrupt), stopped_run() as unfinished:
+            unfinished.begin(["a.avi"], model=model)
+            unfinished.add(saved)
+            raise KeyboardInterrupt
+    with suppress(KeyboardInterrupt), stopped_run():
+        raise KeyboardInterrupt
+
+    video = (tmp_path / "a.avi").as_posix()
+    with stopped_run() as unfinished:
+        assert unfinished.begin([video], model="1") == {video: [saved.renamed(video)]}
+    assert not unfinished.path.exists()

@@ -125,3 +125,14 @@ def test_a_misplaced_model_is_refused(motion, folder, videos, paths):
 
     with pytest.raises(ConfigError, match="model"):
         run(f"embed {paths} -o all.parquet")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fps", [12, 30, 100])
+def test_a_recording_resumes_with_the_same_vectors(builtin, make_video, tmp_path, fps):
+    video = make_video(tmp_path / "a.avi", 5 * fps, (48, 80), fps).as_posix()
+    whole = [row.embedding for row in builtin.timeline(video, 0.3, 1)]
+
+    for first in (1, 7, len(whole) - 1, len(whole)):
+        rest = [row.embedding for row in builtin.results(video, 0.3, 1, num_known={video: first})]
+        np.testing.assert_array_equal(rest, whole[first:])

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from pipelines import load_model
-from pipelines.features import feature_folder
+from pipelines.features import embed_videos
 from pipelines.features.network_encoder import Checkpoint, NetworkEncoder
 from pipelines.features.windows import Part, Window
 from pipelines.io.errors import ConfigError, MachineError
@@ -60,7 +60,7 @@ def test_a_damaged_video_loses_the_array_of_its_predecessor(monkeypatch, is_mach
     run(EMBED)
     Path("days/a.1.avi").write_bytes(b"no video")
     if is_machine_error:
-        monkeypatch.setattr(feature_folder, "usable", fail)
+        monkeypatch.setattr(embed_videos, "usable", fail)
 
     run(EMBED)
 

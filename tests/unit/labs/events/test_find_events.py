@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pytest
 
-from pipelines.io.unfinished import Unfinished
 from pipelines.labs.annotations.event_files import is_event_file, read_annotations
 from pipelines.labs.annotations.other_programs import why_not_read
 from pipelines.labs.annotations.timed_events import Event
@@ -14,6 +13,7 @@ from pipelines.labs.events.detections import Detections, Searched
 from pipelines.labs.events.event_exports import write_events
 from pipelines.labs.events.find_events import joined_parts
 from pipelines.labs.observations.time_budget import budget_bytes, budget_rows
+from pipelines.video.unfinished import Unfinished
 from tests.annotation_files import by_video, events_of
 
 FOUND = [

@@ -6,16 +6,21 @@ import pandas as pd
 import pytest
 
 from pipelines import find_events
-from pipelines.features.table_store import open_tables, write_embeddings
+from pipelines.features.table_store import open_tables
 from pipelines.io.errors import ConfigError
 from pipelines.labs.inference.model import Prediction
 from pipelines.labs.inference.predict_videos import (
     class_table,
     read_results,
     write_class_table,
+    write_results,
 )
 from tests.films import greys, write_film
 from tests.unit.labs.inference.conftest import CLASSES
+
+
+def write_rows(path, rows, model):
+    write_results(path, {str(number): row for number, row in enumerate(rows)}, model, {})
 
 
 def read_all(path):
@@ -47,7 +52,7 @@ def test_an_unfamiliar_video_has_a_remark_and_no_class(tmp_path, model):
     rows = [ROWS[0], prediction("new.avi", 0.1, 0.8, 0.1, is_unfamiliar=True)]
 
     write_class_table(tmp_path / "found.csv", class_table(rows))
-    write_embeddings(tmp_path / "all.parquet", rows, model.description, {})
+    write_rows(tmp_path / "all.parquet", rows, model)
 
     table = pd.read_csv(tmp_path / "found.csv", keep_default_na=False)
     assert table["predicted"].tolist() == ["kick", ""]
@@ -78,7 +83,7 @@ def test_results_are_found_from_another_folder(tmp_path, model, monkeypatch):
     (tmp_path / "there").mkdir()
     monkeypatch.chdir(tmp_path / "here")
     parts = [prediction("a.avi", 0.7, 0.1, 0.2, start=0.0, end=1.0), *ROWS]
-    write_embeddings(tmp_path / "all.parquet", parts, model.description, {})
+    write_rows(tmp_path / "all.parquet", parts, model)
 
     assert read_all(tmp_path / "all.parquet") == parts
     monkeypatch.chdir(tmp_path / "there")
@@ -93,9 +98,7 @@ def test_results_are_found_where_their_folder_has_moved(tmp_path, model, monkeyp
     (tmp_path / "old").mkdir()
     monkeypatch.chdir(tmp_path / "old")
     Path("a.avi").touch()
-    write_embeddings(
-        Path("all.parquet"), [prediction("a.avi", 0.7, 0.1, 0.2)], model.description, {}
-    )
+    write_rows(Path("all.parquet"), [prediction("a.avi", 0.7, 0.1, 0.2)], model)
 
     (tmp_path / "old").rename(tmp_path / "new")
     monkeypatch.chdir(tmp_path / "new")
@@ -106,10 +109,8 @@ def test_results_are_found_where_their_folder_has_moved(tmp_path, model, monkeyp
 def test_of_two_sets_of_shards_the_tables_is_read(tmp_path, model):
     folder = tmp_path / "pool"
     for number, row in enumerate(ROWS):
-        write_embeddings(
-            folder / f"shard-000{number}-of-0002.parquet", [row], model.description, {}
-        )
-    write_embeddings(folder / "shard-0000-of-0001.parquet", ROWS[:1], model.description, {})
+        write_rows(folder / f"shard-000{number}-of-0002.parquet", [row], model)
+    write_rows(folder / "shard-0000-of-0001.parquet", ROWS[:1], model)
 
     with pytest.raises(ConfigError, match="of-0001"):
         read_all(folder)
@@ -118,14 +119,14 @@ def test_of_two_sets_of_shards_the_tables_is_read(tmp_path, model):
 
 
 def test_metadata_files_of_macos_are_no_shards(tmp_path, model):
-    write_embeddings(tmp_path / "shard-0000-of-0001.parquet", ROWS, model.description, {})
+    write_rows(tmp_path / "shard-0000-of-0001.parquet", ROWS, model)
     (tmp_path / "._shard-0000-of-0001.parquet").write_bytes(bytes(4096))
 
     assert read_all(tmp_path) == ROWS
 
 
 def test_embeddings_of_another_model_are_refused(tmp_path, model):
-    write_embeddings(tmp_path / "all.parquet", ROWS, model.description, {})
+    write_rows(tmp_path / "all.parquet", ROWS, model)
     (table,) = open_tables(tmp_path / "all.parquet")
 
     table.check_encoder(replace(model.description, name="moved"))

@@ -7,7 +7,6 @@ from types import SimpleNamespace
 import pytest
 
 from pipelines.io.atomic import write_text
-from pipelines.io.unfinished import Unfinished
 from pipelines.labs.events.detections import Searched
 from pipelines.labs.events.find_events import Searcher, search_all
 from pipelines.labs.features.step_settings import StepSettings
@@ -15,6 +14,7 @@ from pipelines.labs.features.step_source import StepSource
 from pipelines.labs.features.step_store import Digests, write_part
 from pipelines.labs.features.step_supply import RESULTS, StepSupply
 from pipelines.runner.plan import events
+from pipelines.video.unfinished import Unfinished
 from tests.films import write_moving_square
 
 BOXES = "video,subject,left,top,right,bottom\na.mp4,cage,1,1,30,30\nb.mp4,cage,2,2,30,30\n"

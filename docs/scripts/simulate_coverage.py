@@ -15,7 +15,14 @@ from scipy.special import ndtr, ndtri
 from pipelines.features.evaluation.intervals import estimate_icc, estimate_mean
 from pipelines.features.evaluation.metrics import Repeat, paired_difference, score_tests
 from pipelines.labs.observations.metrics import Tally, agreement, estimate_f1_gains
-from pipelines.papers.tables.counts import Counts, estimate, percents, score_interval, undivided
+from pipelines.papers.tables.counts import (
+    Count,
+    Counts,
+    estimate,
+    percents,
+    score_interval,
+    undivided,
+)
 
 NUM_EXPERIMENTS = 2000
 
@@ -36,9 +43,10 @@ DESIGNS = {
     "3 seeds": Design(num_seeds=3),
     "2 seeds": Design(num_seeds=2),
     "3 seeds, which cause most of the variance": Design(3, seed_std=0.4, recording_std=0),
+    "30 recordings of 1 to 30 videos": Design(num_recordings=30, sizes=(1, 30)),
     "10 recordings of 1 to 30 videos": Design(num_recordings=10, sizes=(1, 30)),
-    "4 recordings of 20 videos": Design(num_recordings=4, sizes=(20, 20)),
-    "4 recordings of 1 to 30 videos": Design(num_recordings=4, sizes=(1, 30)),
+    "5 recordings of 20 videos": Design(num_recordings=5, sizes=(20, 20)),
+    "5 recordings of 1 to 30 videos": Design(num_recordings=5, sizes=(1, 30)),
     "100 videos without groups": Design(num_recordings=100, sizes=(1, 1)),
     "4 seeds and 3 draws": Design(num_seeds=4, num_draws=3),
     "4 seeds and 3 overlapping splits": Design(num_seeds=4, num_splits=3),
@@ -47,7 +55,7 @@ DESIGNS = {
 }
 # Designs for the reports of `motion train`, with the range of clips or events per recording.
 REPORT_SIZES = {"20": (20, 20), "2 to 40": (2, 40)}
-REPORT_RECORDINGS = (4, 6, 10, 30)
+REPORT_RECORDINGS = (5, 10, 30)
 
 
 def simulate(design: Design, rng: np.random.Generator) -> list[Counts]:
@@ -68,11 +76,16 @@ def simulate(design: Design, rng: np.random.Generator) -> list[Counts]:
     tested = [rng.permutation(recordings)[:num_tested].tolist() for _ in range(splits)]
     rows: list[Counts] = []
     for accuracy, shifts in zip(design.accuracies, np.asarray(latent), strict=True):
-        correct = rng.binomial(sizes, ndtr(scale * ndtri(accuracy) + shifts))
+        is_correct = (
+            rng.random((*shape, sizes.max())) < ndtr(scale * ndtri(accuracy) + shifts)[..., None]
+        )
+        digits = np.where(is_correct, b"1", b"0").view(f"S{sizes.max()}")[..., 0].astype(str)
         runs = {}
         for split, seed, draw in np.ndindex(splits, seeds, draws):
-            pairs = [*zip(correct[split, seed, draw].tolist(), sizes.tolist(), strict=True)]
-            runs[Repeat(str(split), seed, draw)] = {str(key): pairs[key] for key in tested[split]}
+            texts = digits[split, seed, draw].tolist()
+            outcomes = [text[:size] for text, size in zip(texts, sizes.tolist(), strict=True)]
+            counts = [Count(text.count("1"), len(text), text) for text in outcomes]
+            runs[Repeat(str(split), seed, draw)] = {str(key): counts[key] for key in tested[split]}
         rows.append(runs)
     return rows
 
@@ -161,26 +174,31 @@ def total_coverage(num_recordings: int, num_experiments: int) -> list[float]:
     first = rng.negative_binomial(10, 0.25, (num_experiments, num_recordings))
     ratings = np.stack([first, rng.binomial(first, 0.8) + rng.poisson(3, first.shape)], axis=2)
     before = [[simulate_detections((2, 40), rng) for _ in range(num_recordings)] for _ in ratings]
-    after = [[simulate_retraining(tally, rng) for tally in tallies] for tallies in before]
+    retrained = [[simulate_retraining(tally, rng) for tally in tallies] for tallies in before]
+    after = [[tally for tally, _ in results] for results in retrained]
+    discordant = [sum(count for _, count in results) for results in retrained]
 
-    def estimate_all(counts: np.ndarray, new: list[Tally], old: list[Tally]) -> list[tuple]:
+    def estimate_all(
+        counts: np.ndarray, new: list[Tally], old: list[Tally], num_discordant: int = 0
+    ) -> list[tuple]:
         bias = estimate_mean(counts[:, 1] - counts[:, 0], [*map(str, range(len(counts)))])
-        return [bias, estimate_icc(counts), *estimate_f1_gains(new, old)]
+        return [bias, estimate_icc(counts), *estimate_f1_gains(new, old, num_discordant)]
 
     pooled = ([Tally(*np.sum(tests, axis=(0, 1)))] for tests in (after, before))
     true_values = [value for value, *_ in estimate_all(ratings.reshape(-1, 2), *pooled)]
     _, lows, highs = np.transpose(
-        [*map(estimate_all, ratings, after, before, strict=True)], (2, 0, 1)
+        [*map(estimate_all, ratings, after, before, discordant, strict=True)], (2, 0, 1)
     )
     return (100 * np.mean((lows <= true_values) & (true_values <= highs), axis=0)).tolist()
 
 
-def simulate_retraining(tally: Tally, rng: np.random.Generator) -> Tally:
-    """Find 40 % of the missed events, and lose 5 % of the others, on average."""
+def simulate_retraining(tally: Tally, rng: np.random.Generator) -> tuple[Tally, int]:
+    """Find 40 % of the missed events, lose 5 % of the others, and count both kinds of change."""
     num_missed = tally.true_events - tally.right_events
-    events = rng.binomial(num_missed, rng.beta(2, 3)) - rng.binomial(tally.right_events, 0.05)
+    gained, lost = rng.binomial(num_missed, rng.beta(2, 3)), rng.binomial(tally.right_events, 0.05)
+    events = gained - lost
     seconds = 0.85 * events * tally.true_seconds / tally.true_events
-    return Tally(*np.add(tally, [0, seconds, seconds, 0, events, events, 0, 0]))
+    return Tally(*np.add(tally, [0, seconds, seconds, 0, events, events, 0, 0])), gained + lost
 
 
 def write_row(name: str, coverages: list[float]) -> None:

@@ -16,7 +16,7 @@ from pipelines.cli.arguments import (
 )
 from pipelines.cli.probe_summary import summarise_probe
 from pipelines.cli.train import check_folders, read_dataset_options
-from pipelines.io.errors import ConfigError, as_command, warn_of_unused
+from pipelines.io.errors import ConfigError, as_command, plural, warn_of_unused
 from pipelines.io.scores import score_text
 from pipelines.io.written_files import check_output
 
@@ -144,7 +144,7 @@ def _summary(evaluation: Evaluation, training_date: str) -> Iterator[str]:
     low, high = (score_text(100 * bound) for bound in evaluation.interval)
     yield (
         f"Accuracy: {_percent(evaluation.accuracy)} on {num_clips} clips (95 % confidence "
-        f"interval: {low} to {high} %)"
+        f"interval: {low} to {high} %, from {plural(evaluation.num_groups, 'group')})"
     )
     if lack_groups(evaluation.predictions["group"].tolist()):
         yield "  The interval is too narrow if clips share a recording; use <class>/<recording>/."

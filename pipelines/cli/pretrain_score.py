@@ -11,8 +11,10 @@ from pipelines.cli.probe_summary import summarise_probe
 from pipelines.features.evaluation.intervals import NORMAL_QUANTILE
 from pipelines.features.network_encoder import load_network
 from pipelines.io.code_files import is_reference
+from pipelines.io.errors import plural
 from pipelines.io.parquet import read_table
 from pipelines.io.system import command_line
+from pipelines.papers.tables.counts import recordings_of
 from pipelines.papers.tables.counts_store import read_counts
 from pipelines.papers.tables.gains import gain_lines
 from pipelines.papers.tables.runs_store import RUNS_SCHEMA
@@ -47,13 +49,15 @@ def print_score(file: SettingsFile, method: str) -> None:
     baseline_title = f"the weights {baseline}"
     if baseline == "random":
         baseline_title = as_built("random initialisation", preset["backbones"]["appearance"])
-    (gain,) = gain_lines(read_counts(Path(f"{table}_counts.csv")), [(method, "top1", baseline)])
+    scored = read_counts(Path(f"{table}_counts.csv"))
+    groups = plural(len(recordings_of(scored.counts[method, "top1"])), "group")
+    (gain,) = gain_lines(scored, [(method, "top1", baseline)])
     runs = read_table(Path(f"{table}_runs.parquet"), RUNS_SCHEMA, "build_table")
     runs = runs[runs["method"] == method]
     num_tested = int(runs.drop_duplicates("split")["num_videos"].sum())
     interval = "one seed gives no interval"
     if gain["low"] != "":
-        interval = f"95 % interval {gain['low']} to {gain['high']}"
+        interval = f"95 % interval {gain['low']} to {gain['high']}, from {groups}"
     print_line(
         f"Top-1 after fine-tuning, on {num_tested} test clips: {gain['row_mean']} %, and "
         f"{gain['baseline_mean']} % from {baseline_title}. Gain: {gain['effect']} points "

@@ -36,7 +36,7 @@ class Estimate(NamedTuple):
 
     mean: float
     variances: Sequence[float]
-    degrees_of_freedom: Sequence[int]
+    degrees_of_freedom: Sequence[float]
     # For a proportion: the numbers of trials (clips or events) and of recordings. Otherwise 0.
     num_trials: float = 0
     num_recordings: int = 0
@@ -99,36 +99,55 @@ class Estimate(NamedTuple):
 
 def estimate_share(correct: ArrayLike, total: ArrayLike, num_trials: float) -> Estimate:
     """Estimate a proportion from its numerators and denominators, (G,) or (P, S, D, G)."""
-    values = _linearise(correct, total)
-    estimate = crossed_estimate(values)
-    return estimate._replace(num_trials=num_trials, num_recordings=values.shape[-1])
+    return _estimate_ratio(_linearise(correct, total), total, num_trials)
 
 
 def estimate_gain(
     scored: tuple[ArrayLike, ArrayLike],
     baseline: tuple[ArrayLike, ArrayLike],
     num_trials: float,
-    squared_deviations: float = 0.0,
+    trial_variance: float,
 ) -> Estimate:
     """Estimate the paired difference of two proportions, each given as for `estimate_share`.
 
-    A few recordings can agree by chance, so their variance is floored at the effect of one clip. If
-    per-clip differences are known, pass their sum of `squared_deviations` to raise that floor, as
-    in Agresti and Min (2005).
+    A few recordings can agree by chance, so the variance is floored at `trial_variance`, its value
+    if all clips or events were independent (as a fraction, not in percent). The recordings add at
+    least the variance of one more discordant trial, as in Agresti and Min (2005).
     """
     values = _linearise(*scored) - _linearise(*baseline)
-    min_variance = (1 + squared_deviations) * (100 / num_trials) ** 2
-    estimate = crossed_estimate(values, min_variance)
+    one_trial = (100 / num_trials) ** 2
+    gain = _estimate_ratio(values, scored[1], num_trials, 100**2 * trial_variance + one_trial)
+    if gain.num_recordings == 1:
+        return gain
+    return gain._replace(variances=[*gain.variances[:-1], max(gain.variances[-1], one_trial)])
+
+
+def _estimate_ratio(
+    values: DoubleArray, total: ArrayLike, num_trials: float, min_variance: float = 0.0
+) -> Estimate:
+    """Estimate the mean of linearised scores, and allow for their skewness.
+
+    A sample that misses the few hard recordings has both a high mean and a low variance. For a
+    skewness of 1, the Edgeworth expansion of the t statistic widens its interval by about 1 / G.
+    """
+    num_effective = _effective_number(total)
+    if values.shape[-1] < num_trials:
+        values = values + (values - values.mean(axis=-1, keepdims=True)) / num_effective
+    estimate = crossed_estimate(values, num_effective, min_variance)
     return estimate._replace(num_trials=num_trials, num_recordings=values.shape[-1])
 
 
 def estimate_mean(values: DoubleArray, clusters: Sequence[str]) -> tuple[float, float, float]:
-    """Return a mean with its cluster-robust t interval, whose bounds are NaN for one cluster."""
+    """Return a mean with its cluster-robust t interval, whose bounds are NaN for one cluster.
+
+    The variance is at least that of independent values.
+    """
     mean, indices = float(values.mean()), np.unique(clusters, return_inverse=True)[1]
     if not indices.any():
         return mean, math.nan, math.nan
-    in_percent = _linearise(np.bincount(indices, values), np.bincount(indices))
-    half_width = crossed_estimate(in_percent).half_width() / 100
+    sizes, min_variance = np.bincount(indices), float(values.var(ddof=1)) / len(values)
+    by_cluster = _linearise(np.bincount(indices, values), sizes) / 100
+    half_width = crossed_estimate(by_cluster, _effective_number(sizes), min_variance).half_width()
     return mean, mean - half_width, mean + half_width
 
 
@@ -169,19 +188,36 @@ def _linearise(correct: ArrayLike, total: ArrayLike) -> DoubleArray:
     """Return linearised scores per recording (S, D, G), whose mean is the mean over splits.
 
     A score is a ratio of sums over recordings of unequal size, so it is linearised as for a
-    cluster-robust variance. A recording that several splits test remains one observation.
+    cluster-robust variance. A large recording pulls the score towards its own, so residuals are
+    scaled as in the cluster jackknife (CR3; MacKinnon, Nielsen and Webb, 2023). A recording that
+    several splits test remains one observation.
     """
     correct, total = np.array(correct, float, ndmin=4), np.array(total, float, ndmin=4)
     mean_size = total.mean(axis=-1, keepdims=True)
     split_scores = (correct / mean_size).mean(axis=(1, 2, 3), keepdims=True)
-    return 100 * (split_scores + (correct - split_scores * total) / mean_size).mean(axis=0)
+    run_scores = correct.mean(axis=-1, keepdims=True) / mean_size
+    leverage = total / total.sum(axis=-1, keepdims=True)
+    scale = (1 - 1 / total.shape[-1]) / np.where(leverage < 1, 1 - leverage, 1)
+    correction = (scale - 1) * (correct - run_scores * total)
+    correction -= correction.mean(axis=-1, keepdims=True)
+    residuals = correct - split_scores * total + correction
+    return 100 * (split_scores + residuals / mean_size).mean(axis=0)
 
 
-def crossed_estimate(values: DoubleArray, min_recording_variance: float = 0.0) -> Estimate:
+def _effective_number(total: ArrayLike) -> float:
+    """Return Kish's effective number of recordings, from their sizes (G,) or (P, S, D, G)."""
+    sizes = np.array(total, float, ndmin=4).sum(axis=(0, 1, 2))
+    return float(sizes.sum() ** 2 / np.square(sizes).sum())
+
+
+def crossed_estimate(
+    values: DoubleArray, num_effective: float = math.inf, min_variance: float = 0.0
+) -> Estimate:
     """Estimate the mean of values (S, D, G), whose three axes are crossed random effects.
 
     The variance components are those of an ANOVA; negative ones count as zero. An axis of length 1
-    adds none, so with seeds alone this is Student's t interval.
+    adds none, so with seeds alone this is Student's t interval. The recordings' component has the
+    degrees of freedom of `num_effective` recordings, and raises the sum to `min_variance`.
     """
 
     def mean_square(*axes: int) -> float:
@@ -200,20 +236,20 @@ def crossed_estimate(values: DoubleArray, min_recording_variance: float = 0.0) -
         + mean_square(draw, recording)
         - mean_square(seed, draw, recording)
     )
-    variances = (
-        mean_square(seed),
-        max(mean_square(draw) - mean_square(seed, draw), 0.0),
-        max(mean_square(recording) - interactions, min_recording_variance),
-    )
+    variances = [mean_square(seed), max(mean_square(draw) - mean_square(seed, draw), 0.0)]
+    variances.append(max(mean_square(recording) - interactions, min_variance - sum(variances), 0.0))
+    sizes = *values.shape[:2], min(values.shape[recording], max(num_effective, 2))
     factors = [axis for axis in (seed, draw, recording) if values.shape[axis] > 1]
     return Estimate(
         float(values.mean()),
         [variances[axis] for axis in factors],
-        [values.shape[axis] - 1 for axis in factors],
+        [sizes[axis] - 1 for axis in factors],
     )
 
 
-def _student_quantiles(degrees_of_freedom: Sequence[int], alpha: float = 1 - LEVEL) -> DoubleArray:
+def _student_quantiles(
+    degrees_of_freedom: Sequence[float], alpha: float = 1 - LEVEL
+) -> DoubleArray:
     # SciPy is slow to import, and most commands don't need it.
     from scipy.special import stdtrit
 

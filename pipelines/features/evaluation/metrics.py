@@ -46,21 +46,21 @@ class TestScore(NamedTuple):
     low: float  # lower bound of the 95 % confidence interval
     high: float
     clips: int
+    groups: int  # The number of independent units behind the interval.
 
 
 def score_tests(right: Sequence[float], recordings: Sequence[str]) -> TestScore:
     """Return the accuracy with its cluster-robust interval; `recordings` has one id per clip."""
     accuracy = estimate_share(*_sum_by_recording(right, recordings), len(right))
     accuracy = accuracy._replace(mean=100 * fmean(right))  # without rounding errors
-    return TestScore(accuracy.mean, *accuracy.score_interval(), len(right))
+    return TestScore(accuracy.mean, *accuracy.score_interval(), len(right), len({*recordings}))
 
 
 def paired_difference(gains: Sequence[float], recordings: Sequence[str]) -> tuple[float, float]:
     """Return the 95 % interval, in percentage points, of the mean of per-clip gains in [-1, 1]."""
     sums, sizes = _sum_by_recording(gains, recordings)
-    squared_deviations = len(gains) * float(np.var(gains))
     no_gains = np.zeros_like(sums), sizes
-    gain = estimate_gain((sums, sizes), no_gains, len(gains), squared_deviations)
+    gain = estimate_gain((sums, sizes), no_gains, len(gains), float(np.var(gains)) / len(gains))
     low, high = gain.gain_interval()
     return max(low, -100.0), min(high, 100.0)
 

@@ -193,6 +193,7 @@ Detects events in recordings: {", ".join(sorted(counts))}.
 
 - **Cross-validation** on annotated recordings: event recall is {score_text(recall)} %
   (95 % confidence interval: {score_text(low)} to {score_text(high)} %). {precision_note}
+  {units.describe()}
 - **Training data:** {minutes:.1f} minutes in {len(tested)} recordings: {class_counts}
 {facts}
 ## Usage

@@ -30,7 +30,7 @@ def main(args: ExportModel) -> None:
     method = best_method(list(rows.values()), list(args.runs))
     trained = read_run(Path(args.runs[method]), *args.retrained)
     row = rows[method]
-    score = TestScore(row.top1, row.low, row.high, row.test_clips)
+    score = TestScore(row.top1, row.low, row.high, row.test_clips, row.test_groups)
     config, arrays = joined([trained])
     speed = measured_speed(Model(config, arrays))
     card = model_card(args.model.name, [trained], score, bool(args.retrained), speed)

@@ -30,6 +30,7 @@ class Evaluation:
     Attributes:
         accuracy: Share of correct predictions. A rejected clip counts as an error.
         interval: Its 95 % confidence interval, which allows for the clips' groups.
+        num_groups: Number of groups behind the interval. A clip without one is its own group.
         closest_accuracy: Accuracy if rejected clips get their closest class, as in the report.
         rejected_share: Share of the clips that were rejected as out of distribution.
         unknown_classes: Labels that the model lacks. Their clips count as errors.
@@ -46,6 +47,7 @@ class Evaluation:
 
     accuracy: float
     interval: tuple[float, float]
+    num_groups: int
     closest_accuracy: float
     rejected_share: float
     unknown_classes: tuple[str, ...]
@@ -82,6 +84,7 @@ def score_clips(model: Model, clips: Sequence[LabelledClip]) -> Evaluation:
     return Evaluation(
         accuracy=float(is_correct.mean()),
         interval=(float(score.low) / 100, float(score.high) / 100),
+        num_groups=score.groups,
         closest_accuracy=fmean(row.predicted == clip.label for clip, row in scored.items()),
         rejected_share=fmean(row.is_unfamiliar for row in scored.values()),
         unknown_classes=tuple(sorted({*table["label"]} - {*model.classes})),

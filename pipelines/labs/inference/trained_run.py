@@ -27,7 +27,7 @@ from pipelines.features.evaluation.metrics import TestScore, score_tests
 from pipelines.features.motion_volume import frame_size
 from pipelines.features.network_config import NetworkConfig
 from pipelines.io.arrays import Arrays, below
-from pipelines.io.errors import ConfigError, ContractError
+from pipelines.io.errors import ConfigError, ContractError, plural
 from pipelines.io.file_identity import file_digest
 from pipelines.io.parquet import read_stamp
 from pipelines.io.scores import score_text
@@ -459,8 +459,9 @@ def _scope(run: TrainedRun) -> str:
 def _accuracy(score: TestScore | None, is_refitted: bool) -> str:
     if score is None:
         return "not measured, since its networks were not tested, or not on the same clips"
+    groups = f"of {plural(score.groups, 'group')} " if score.groups else ""
     text = (
-        f"{score_text(score.top1, 1)} % on {score.clips} held-out clips "
+        f"{score_text(score.top1, 1)} % on {score.clips} held-out clips {groups}"
         f"(95 % confidence interval: {score_text(score.low)} to {score_text(score.high)} %)"
     )
     if is_refitted:

@@ -2,6 +2,7 @@
 
 import msgspec
 
+from pipelines.io.errors import plural
 from pipelines.io.scores import score_text
 from pipelines.labs.classifiers.unlabelled_clips import UnlabelledUse, protocol_text
 from pipelines.settings.methods import MAX_STUDENT_CLIPS, method_name
@@ -33,16 +34,17 @@ class StudentComparison(msgspec.Struct, frozen=True):
     # Numbers of unlabelled clips that the exported student was given and used.
     unlabelled: UnlabelledUse = UnlabelledUse()
     unlabelled_by_fold: tuple[UnlabelledUse, ...] = ()  # Unlabelled clips of each fold's student.
+    num_groups: int = 0  # Number of independent groups behind the interval; 0 if unknown.
 
     @property
     def summary(self) -> str:
         student, teacher = self.student, self.teacher
-        folds = ""
+        scope = f" of {plural(self.num_groups, 'group')}" if self.num_groups else ""
         if self.num_folds > 1:
-            folds = f" in {self.num_scored_folds} of {self.num_folds} folds"
+            scope += f" in {self.num_scored_folds} of {self.num_folds} folds"
         text = (
             f"The student has {score_text(student.top1, 1)} % accuracy and its teacher "
-            f"{score_text(teacher.top1, 1)} %, on the same {self.num_clips} held-out clips{folds}: "
+            f"{score_text(teacher.top1, 1)} %, on the same {self.num_clips} held-out clips{scope}: "
             f"{student.top1 - teacher.top1:+.1f} points (95 % interval: {self.low:+.1f} to "
             f"{self.high:+.1f}). It takes {student.milliseconds:.0f} ms of CPU time per clip "
             f"instead of {teacher.milliseconds:.0f}, and its file has {student.megabytes:.0f} MB "

@@ -103,6 +103,7 @@ def main(args: ExportStudent) -> None:
         selected,
         use,
         tuple(UnlabelledUse.of_stamp(read_stamp(path)) for path in args.student_tests),
+        len({*recordings}),
     )
     notes = {"Comparison": comparison.summary, "Warning": comparison.warning}
     notes["Unlabelled clips"] = comparison.protocol

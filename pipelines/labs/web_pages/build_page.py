@@ -145,6 +145,7 @@ def answer(
     notes += findings.lost_to_background(predictions, recordings)
     return {
         "chance": chance,
+        "num_groups": chosen.test_groups or predictions["video_id"].map(recordings).nunique(),
         "scope": scope.sentence,
         "notes": notes,
         "choice": f"“{chosen.name}” was selected: {findings.why_chosen(methods)}. The test results "

@@ -52,7 +52,7 @@ MAX_MISTAKES = 12
 # Warn about classes with fewer annotated events than this.
 FEW_EVENTS = 5
 
-RESULTS_VERSION = 4
+RESULTS_VERSION = 5
 
 
 class BuildRecordingPage(Arguments):
@@ -74,7 +74,7 @@ def main(args: BuildRecordingPage) -> None:
     shown = tested[:: -(-len(tested) // MAX_RECORDINGS)]
     units = units_of(tested, args.cells, args.independent, args.folds)
     on_units = [*filter(None, [units.describe_assumption(), describe_leakage(tested, units)])]
-    agreement = metrics.agreement(tallies_of(tested, units))
+    agreement = metrics.agreement(tallies := tallies_of(tested, units))
     validation = read_validation(args.tested)
     track_use = read_track_use(args.tested)
     skipped = dict.fromkeys(args.missing, "the video is missing")
@@ -95,6 +95,7 @@ def main(args: BuildRecordingPage) -> None:
         "has_annotated_intervals": _has_annotated_intervals(tested, reviewed),
         "minutes": count_minutes(tested),
         "num_recordings": len(tested),
+        "num_units": len(tallies),
         "num_events": sum(len(recording.true) for recording in tested),
         "notes": [
             *skipped_notes(skipped),

@@ -7,7 +7,7 @@ from typing import NamedTuple
 import msgspec
 
 from pipelines.io.atomic import write_bytes
-from pipelines.labs.annotations.intervals import shared
+from pipelines.labs.annotations.intervals import shared, within
 from pipelines.labs.events.tested_recordings import Tested, pairs_of, tallies_of, units_of
 from pipelines.labs.observations import metrics
 from pipelines.labs.observations.independence import Units
@@ -16,6 +16,7 @@ from pipelines.labs.observations.totals import TotalAgreement, compare_totals, p
 
 class BeforeAndAfter(NamedTuple):
     num_recordings: int  # Recordings on which both detectors were cross-validated.
+    num_units: int  # Independent units among them.
     num_events: tuple[int, int]  # Annotated events, before and after.
     scores: Sequence[tuple[str, float, float, metrics.Measured]]  # Metric, before, after, gain.
     totals: Sequence[tuple[TotalAgreement, TotalAgreement]]
@@ -62,11 +63,17 @@ def _compare(
     old_tallies, new_tallies = tallies_of(before, units), tallies_of(after, units)
     if not any(counts.true_events.any() for counts in new_tallies):
         return None
+    num_discordant = sum(
+        metrics.count_discordant(
+            *(within(side, new.observed, True) for side in (new.first, new.second, old.second))
+        )
+        for new, old in zip(pairs_of(after), pairs_of(before), strict=True)
+    )
     scores = zip(
         ("F1 by time", "F1 by event"),
         (measured.value for measured in metrics.agreement(old_tallies)),
         (measured.value for measured in metrics.agreement(new_tallies)),
-        metrics.estimate_f1_gains(new_tallies, old_tallies),
+        metrics.estimate_f1_gains(new_tallies, old_tallies, num_discordant),
         strict=False,
     )
     old_totals, new_totals = (
@@ -75,6 +82,7 @@ def _compare(
     )
     return BeforeAndAfter(
         len(after),
+        len(new_tallies),
         (_count_events(previous), _count_events(current)),
         [*scores],
         [(old_totals[name], row) for name, row in new_totals.items() if name in old_totals],

@@ -15,7 +15,7 @@ from pipelines.papers.tables.definition import Layout, main_measure
 from pipelines.papers.tables.headline import GAP_COLUMNS, gaps_by_row, read_lines
 from pipelines.papers.tables.latex import escaped, unknown_to_pdflatex
 from pipelines.papers.tables.latex_layout import PAPER, Cell, LatexRow, tabulars
-from pipelines.papers.tables.publication import Row, leak_notes, one_decimal
+from pipelines.papers.tables.publication import Row, describe_recordings, leak_notes, one_decimal
 from pipelines.papers.tables.scope import (
     ADVICE,
     NOT_COMPARABLE,
@@ -67,12 +67,14 @@ class BuildLatexTable(Arguments):
 
 def main(args: BuildLatexTable) -> None:
     lines = [*map(with_labels, read_lines(args.table))]
+    counts = read_counts(args.counts)
     if args.layout == "table5":
-        gaps = gaps_by_row(read_counts(args.counts))
+        gaps = gaps_by_row(counts)
         for line in lines:
             line |= {name: str(cell) for name, cell in gaps.get(line["row"], {}).items()}
     measured = [line for line in lines if _is_measured(line)]
     legend, quoted = _legend(args, measured), list[LatexRow]()
+    legend = " ".join([legend, *describe_recordings(counts)])
     if args.layout == "claims":
         rows = _claim_rows(args, measured)
     elif args.is_grid:

@@ -15,7 +15,7 @@ from pipelines.papers.tables.runs_store import ROW_RUNS_SCHEMA, RUNS_SCHEMA
 from pipelines.papers.tables.scoring import count_table
 from pipelines.papers.tables.table_config import TableConfig
 
-RESULTS_VERSION = 3
+RESULTS_VERSION = 4
 
 
 class BuildTable(TableConfig, kw_only=True):
@@ -38,6 +38,7 @@ def main(args: BuildTable) -> None:
         lines, columns = measures.measure_lines(args, scored), measures.COLUMNS
         body = publication.measures_markdown(lines)
     notes = publication.leak_notes(args.overlap, publication.count_tested(measured))
+    notes += publication.describe_recordings(scored)
     title, *notes = map(publication.markdown_text, [f"{args.target}: {args.title}", *notes])
     page = "\n\n".join([f"# {title}", "\n".join(body), *notes]) + "\n"
     schema = RUNS_SCHEMA if args.layout in BY_METHOD else ROW_RUNS_SCHEMA

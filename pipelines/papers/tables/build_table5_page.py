@@ -18,7 +18,7 @@ from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.parquet import read_table
 from pipelines.io.provenance import project_folder
-from pipelines.papers.tables.counts import Counts, estimate, paired, score_interval
+from pipelines.papers.tables.counts import Counts, estimate, paired, recordings_of, score_interval
 from pipelines.papers.tables.counts_store import TableCounts, read_counts
 from pipelines.papers.tables.definition import read_definition
 from pipelines.papers.tables.publication import count_tested, leak_notes, one_decimal
@@ -103,6 +103,7 @@ def main(args: BuildTable5Page) -> None:
         "is_synthetic": args.is_synthetic,
         "leaks": leak_notes(args.overlap, count_tested(measured)),
         "num_tested": count_tested(measured),
+        "num_recordings": len(recordings_of(*scored.counts.values())),
         "num_seeds": len({run["seed"] for run in measured}),
         "clusters": clusters(args.clustering, clips) if args.clustering else [],
         "curves": [

@@ -44,6 +44,7 @@ class Compared(msgspec.Struct, frozen=True):
     # validation clips.
     chosen: bool = False
     method: str = ""  # The method's name in `compare` of the configuration.
+    test_groups: int = 0  # Number of independent groups behind the interval; 0 if unknown.
 
 
 def clip_scores(paths: Sequence[str]) -> pd.Series[float]:
@@ -79,7 +80,7 @@ def compare(methods: Sequence[MethodConfig], recordings: Mapping[str, str]) -> l
         method, scores = candidate.method, tested[candidate.method]
         score = score_tests(scores.tolist(), [recordings.get(clip, clip) for clip in scores.index])
         choice = validation.get(method), method == selected, method
-        rows.append(Compared(method_name(method), *score, *choice))
+        rows.append(Compared(method_name(method), *score[:4], *choice, score.groups))
     return sorted(rows, key=lambda row: -row.top1)
 
 

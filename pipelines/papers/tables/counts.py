@@ -3,6 +3,7 @@
 Shapes: P splits, S seeds, D draws of the labels, G recordings.
 """
 
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from statistics import fmean, stdev
 from typing import NamedTuple
@@ -18,8 +19,20 @@ from pipelines.features.evaluation.intervals import (
 from pipelines.features.evaluation.metrics import Repeat
 from pipelines.io.arrays import DoubleArray
 
-# Maps a recording to its (correct, total) numbers of test videos, or of retrieval queries.
-RunCounts = Mapping[str, tuple[float, int]]
+
+class Count(NamedTuple):
+    """A run's result on one recording's test videos, or retrieval queries."""
+
+    correct: float
+    total: int
+    outcomes: str = ""  # A digit per video, by video id: 1 if correct. Empty if unknown.
+
+    def digits(self) -> str:
+        """Return `outcomes`; if unknown, assume that all runs find the same videos easy."""
+        return self.outcomes or ("1" * int(self.correct)).ljust(self.total, "0")
+
+
+RunCounts = Mapping[str, Count]  # By recording.
 # The counts of one table row and metric, by (split, seed, label subset).
 Counts = Mapping[Repeat, RunCounts]
 # A measure such as frame-mAP can't be divided into counts by recording. Its score is stored as the
@@ -28,15 +41,14 @@ UNDIVIDED = "(all)"
 
 
 def counted(is_correct: Sequence[bool], recordings: Sequence[str]) -> RunCounts:
-    counts: dict[str, tuple[float, int]] = {}
+    outcomes = defaultdict[str, str](str)
     for is_hit, recording in zip(is_correct, recordings, strict=True):
-        correct, total = counts.get(recording, (0, 0))
-        counts[recording] = correct + is_hit, total + 1
-    return counts
+        outcomes[recording] += str(int(is_hit))
+    return {name: Count(text.count("1"), len(text), text) for name, text in outcomes.items()}
 
 
 def undivided(score_percent: float) -> RunCounts:
-    return {UNDIVIDED: (score_percent / 100, 1)}
+    return {UNDIVIDED: Count(score_percent / 100, 1)}
 
 
 def percents(counts: Counts, baseline: Counts | None = None) -> dict[Repeat, float]:
@@ -45,7 +57,7 @@ def percents(counts: Counts, baseline: Counts | None = None) -> dict[Repeat, flo
         baseline_scores = percents(baseline)
         return {run: score - baseline_scores[run] for run, score in percents(counts).items()}
     return {
-        repeat: 100 * sum(correct for correct, _ in run.values()) / _num_tested(run)
+        repeat: 100 * sum(count.correct for count in run.values()) / _num_tested(run)
         for repeat, run in counts.items()
     }
 
@@ -59,7 +71,8 @@ def estimate(counts: Counts, baseline: Counts | None = None) -> Estimate:
     recordings = recordings_of(counts, baseline or {})
     arrays, num_videos = _as_arrays(counts, recordings), _num_videos(counts)
     if baseline:
-        crossed = estimate_gain(arrays, _as_arrays(baseline, recordings), num_videos)
+        variance = _video_variance(counts, baseline)
+        crossed = estimate_gain(arrays, _as_arrays(baseline, recordings), num_videos, variance)
     else:
         crossed = estimate_share(*arrays, num_videos)
     if recordings == [UNDIVIDED]:  # Without counts per recording, only seeds and draws vary.
@@ -69,8 +82,24 @@ def estimate(counts: Counts, baseline: Counts | None = None) -> Estimate:
     return crossed._replace(mean=fmean(percents(counts, baseline).values()))
 
 
+def _video_variance(counts: Counts, baseline: Counts) -> float:
+    """Return a gain's variance if all videos were independent."""
+    influences = defaultdict[tuple[str, int], float](float)
+    for repeat, run in counts.items():
+        gains = {
+            (name, index): int(new) - int(old)
+            for name, count in run.items()
+            if (other := baseline[repeat].get(name)) and other.total == count.total
+            for index, (new, old) in enumerate(zip(count.digits(), other.digits(), strict=True))
+        }
+        mean_gain = sum(gains.values()) / max(1, len(gains))
+        for video, gain in gains.items():
+            influences[video] += (gain - mean_gain) / len(gains) / len(counts)
+    return sum(influence**2 for influence in influences.values())
+
+
 def _num_tested(run: RunCounts) -> int:
-    return sum(total for _, total in run.values())
+    return sum(count.total for count in run.values())
 
 
 def _num_videos(counts: Counts) -> int:
@@ -83,7 +112,7 @@ def _as_arrays(counts: Counts, recordings: Sequence[str]) -> tuple[DoubleArray, 
     shape = [len({*levels}) for levels in zip(*counts, strict=True)]
     if len(counts) != np.prod(shape):
         raise ValueError(f"expected the same seeds and draws for every split, found {[*counts]}")
-    cells = [[counts[repeat].get(name, (0, 0)) for name in recordings] for repeat in sorted(counts)]
+    cells = [[counts[key].get(name, (0, 0))[:2] for name in recordings] for key in sorted(counts)]
     correct, total = np.moveaxis(np.reshape(cells, (*shape, -1, 2)), -1, 0)
     return correct, total
 

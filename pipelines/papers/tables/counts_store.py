@@ -10,16 +10,17 @@ from pipelines.features.evaluation.metrics import Repeat
 from pipelines.io.atomic import write_bytes
 from pipelines.io.csv_rows import as_cell, cell_text, encoded
 from pipelines.io.errors import ContractError
-from pipelines.papers.tables.counts import Counts, recordings_of
+from pipelines.papers.tables.counts import Count, Counts, recordings_of
 
 
 class CountsLine(NamedTuple):
     """The test results behind a table, from which `pipelines.paired_gains` computes its gains.
 
-    Each run and measure has two lines, `correct` and `total`. After the columns below comes one
-    column per test recording, empty if the run did not test it. A video without a group is its own
-    recording. The measures map and pretext_top1 have the single column `(all)`, where `correct` is
-    the score as a fraction and `total` is 1.
+    Each run and measure has the lines `correct` and `total`, and may have a line `outcomes`, with a
+    digit per video: 1 if it is correct. After the columns below comes one column per test
+    recording, empty if the run did not test it. A video without a group is its own recording.
+    The measures map and pretext_top1 have the single column `(all)`, where `correct` is the score
+    as a fraction and `total` is 1.
     """
 
     row: str  # The table's row; for a claim, NUMBER/TABLE/ROW.
@@ -28,7 +29,7 @@ class CountsLine(NamedTuple):
     split: str  # The target's split.
     seed: int  # Random seed of the run.
     draw: int  # Index of the random label subset.
-    quantity: str  # What is counted: correct or total, in test videos or retrieval's queries.
+    quantity: str  # One of correct, total and outcomes, of test videos or retrieval's queries.
 
 
 class TableCounts(NamedTuple):
@@ -38,18 +39,16 @@ class TableCounts(NamedTuple):
     baselines: Mapping[tuple[str, str], str]
 
 
-QUANTITIES = ("correct", "total")
-
-
 def write_counts(path: Path, table: TableCounts) -> None:
     recordings = recordings_of(*table.counts.values())
     # Columns are positional, since a recording may have any name, such as "seed".
     lines: list[list[object]] = [[*CountsLine._fields, *recordings]]
     for key, counts in table.counts.items():
         for repeat, run in counts.items():
-            for index, quantity in enumerate(QUANTITIES):
-                line = (*key, table.baselines.get(key, ""), *repeat, quantity)
-                lines.append([*line, *(run.get(name, ("", ""))[index] for name in recordings)])
+            for index, quantity in enumerate(Count._fields):
+                cells = [run[name][index] if name in run else "" for name in recordings]
+                if any(map(str, cells)):
+                    lines.append([*key, table.baselines.get(key, ""), *repeat, quantity, *cells])
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     writer.writerows([as_cell(str(cell)) for cell in line] for line in lines)
@@ -66,11 +65,17 @@ def read_counts(path: Path) -> TableCounts:
         ) from error
 
 
+def _checked(count: Count, recording: str) -> Count:
+    if count.outcomes and count[:2] != (count.outcomes.count("1"), len(count.outcomes)):
+        raise ValueError(f"the outcomes of {recording} contradict its counts")
+    return count
+
+
 def _parsed(lines: list[list[str]]) -> TableCounts:
     start = len(CountsLine._fields)
     if not lines or lines[0][:start] != [*CountsLine._fields]:
         raise ValueError(f"it does not begin with {','.join(CountsLine._fields)}")
-    counts: dict[tuple[str, str], dict[Repeat, dict[str, tuple[float, int]]]] = {}
+    counts: dict[tuple[str, str], dict[Repeat, dict[str, Count]]] = {}
     cells, baselines = {}, {}
     for row, measure, baseline, split, seed, draw, quantity, *numbers in lines[1:]:
         repeat = Repeat(split, int(seed), int(draw))
@@ -82,10 +87,11 @@ def _parsed(lines: list[list[str]]) -> TableCounts:
             baselines[row, measure] = baseline
     for (row, measure), runs in counts.items():
         for repeat, run in runs.items():
-            pair = [cells.get((row, measure, repeat, quantity), []) for quantity in QUANTITIES]
-            if any(len(numbers) != len(lines[0]) - start for numbers in pair):
+            cells.setdefault((row, measure, repeat, "outcomes"), [""] * (len(lines[0]) - start))
+            columns = [cells.get((row, measure, repeat, field), []) for field in Count._fields]
+            if any(len(numbers) != len(lines[0]) - start for numbers in columns):
                 raise ValueError(f"the seed {repeat.seed} of {row} is incomplete")
-            for name, correct, total in zip(lines[0][start:], *pair, strict=True):
+            for name, correct, total, outcomes in zip(lines[0][start:], *columns, strict=True):
                 if correct or total:
-                    run[name] = float(correct), int(total)
+                    run[name] = _checked(Count(float(correct), int(total), outcomes), name)
     return TableCounts(counts, baselines)

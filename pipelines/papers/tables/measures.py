@@ -4,6 +4,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from statistics import fmean
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from pipelines.io.command import log
 from pipelines.papers.tables import publication
 from pipelines.papers.tables.counts import (
@@ -17,7 +19,7 @@ from pipelines.papers.tables.counts import (
 )
 from pipelines.papers.tables.counts_store import TableCounts
 from pipelines.papers.tables.definition import RELATIVE_MEASURES, Printed, main_measure
-from pipelines.papers.tables.run_remarks import run_remarks
+from pipelines.papers.tables.run_remarks import precision_remarks, run_remarks
 from pipelines.papers.tables.runs_store import measure
 from pipelines.papers.tables.scope import ONLY_PRINTED, qualify
 from pipelines.papers.tables.table_config import RowConfig, TableConfig
@@ -86,7 +88,9 @@ def measure_lines(table: TableConfig, scored: TableCounts) -> list[publication.R
     lines = [
         _line(row, name, scored, remarks, table) for row in table.rows for name in row.measures
     ]
-    return qualify([*lines, *map(_printed_line, table.others)], table.scope)
+    shared_remarks = dict.fromkeys([*table.scope.remarks, *precision_remarks(table.rows)])
+    scope = replace(table.scope, remarks=(*shared_remarks,))
+    return qualify([*lines, *map(_printed_line, table.others)], scope)
 
 
 def _compared(row: RowConfig, measure: str, scored: TableCounts) -> tuple[Counts, Counts]:

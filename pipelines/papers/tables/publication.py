@@ -8,8 +8,11 @@ from typing import Any
 
 import pandas as pd
 
+from pipelines.io.errors import plural
 from pipelines.io.parquet import read_table
 from pipelines.io.scores import rounded_score, score_text
+from pipelines.papers.tables.counts import UNDIVIDED, recordings_of
+from pipelines.papers.tables.counts_store import TableCounts
 from pipelines.papers.tables.scope import for_display, shared_remarks, without_remarks
 from pipelines.video.datasets.report_overlap import OVERLAP_SCHEMA, RULE, TRAINING
 
@@ -97,6 +100,12 @@ def scope_lines(remarks: Sequence[str]) -> list[str]:
 def count_tested(measured: Measured) -> int:
     """Return the number of test videos, summed over splits."""
     return sum({item["split"]: item["num_videos"] for item in measured}.values())
+
+
+def describe_recordings(scored: TableCounts) -> list[str]:
+    """Return a sentence with the number of test recordings behind the intervals, if any."""
+    count = len({*recordings_of(*scored.counts.values())} - {UNDIVIDED})
+    return [f"The scores are from {plural(count, 'test recording')}."] if count else []
 
 
 def leak_notes(overlap: Path, num_tested: int = 0) -> list[str]:

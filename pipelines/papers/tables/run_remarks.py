@@ -1,5 +1,6 @@
 """Remarks on a table row's runs: failed trainings, fewer clusters, and scores at chance level."""
 
+import json
 import math
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -39,6 +40,17 @@ def run_remarks(row: RowConfig) -> list[str]:
     if num_at_chance:
         remarks.append(f"{AT_CHANCE}{_share(num_at_chance, len(row.runs))}")
     return remarks
+
+
+def precision_remarks(rows: Sequence[RowConfig]) -> list[str]:
+    """Return a remark if `precision: auto` has trained any of a table's networks in bfloat16."""
+    paths = {Path(path) for row in rows for paths in row.trainings.values() for path in paths}
+    stamps = [read_stamp(path) for path in paths if path.is_file()]
+    if not any("bfloat16" in stamp.get("precision", "") for stamp in stamps):
+        return []
+    texts = (s.get("precision") or json.loads(s["config"])["recipe"]["precision"] for s in stamps)
+    names = {name for text in texts for name in text.split(" and ")}
+    return [f"precision {' and '.join(sorted(names))}"]
 
 
 def _lowered_clusters(num_clusters: Mapping[str, int]) -> list[str]:

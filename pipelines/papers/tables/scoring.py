@@ -69,6 +69,7 @@ def _count_row(row: RowConfig, measure: str, recordings: Mapping[str, str]) -> C
 
 def _count_run(path: Path, measure: str, recordings: Mapping[str, str]) -> RunCounts:
     answers = read_retrieved(path) if measure.startswith("recall_") else read_predictions(path)
+    answers = answers.sort_values("video_id", kind="stable")  # Rows are paired by this order.
     labels = answers["label"].tolist()
     if measure == "top1":
         is_correct = (answers["label"] == answers["predicted"]).tolist()

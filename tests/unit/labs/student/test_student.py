@@ -161,7 +161,8 @@ def test_calibration_brings_the_confidence_to_the_held_out_accuracy(tmp_path):
 
 def test_the_paired_interval_is_over_recordings_and_never_empty():
     by_recording = [-1, 0, 0, 0, -1, 0, 1, 0, -1, 0]
-    expected = 100 * np.array(scipy.stats.ttest_1samp(by_recording, 0).confidence_interval())
+    t_interval = 100 * np.array(scipy.stats.ttest_1samp(by_recording, 0).confidence_interval())
+    expected = -20 + (t_interval + 20) * (1 + 1 / 10)  # With the allowance for skewness.
 
     assert paired_difference(by_recording * 5, [*"abcdefghij"] * 5) == pytest.approx(expected)
     low, high = paired_difference([0] * 20, ["a"] * 20)

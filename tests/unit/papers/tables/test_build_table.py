@@ -1,4 +1,5 @@
 import math
+import re
 
 import pytest
 
@@ -176,7 +177,10 @@ def test_rows_without_runs_say_why_and_others_stay(build, runs):
 
 @pytest.mark.parametrize(
     ("by_class", "expected"),
-    [(False, {"g": (2, 3), "v3": (1, 1)}), (True, {"a/g": (1, 2), "b/g": (1, 1), "v3": (1, 1)})],
+    [
+        (False, {"g": (2, 3, "101"), "v3": (1, 1, "1")}),
+        (True, {"a/g": (1, 2, "10"), "b/g": (1, 1, "1"), "v3": (1, 1, "1")}),
+    ],
 )
 def test_videos_are_counted_by_recording(build, runs, tmp_path, by_class, expected):
     videos = [
@@ -210,3 +214,24 @@ def test_share_of_the_supervised_mean_on_the_same_split():
     shares = percent_of(*({run: undivided(x[run]) for run in x} for x in (scores, supervised)))
 
     assert percents(shares) == {Repeat("split1", 0): pytest.approx(50.0)}
+
+
+@pytest.mark.parametrize(
+    ("stamps", "remark"),
+    [
+        ([{"precision": "bfloat16"}], "precision bfloat16"),
+        ([{"precision": "bfloat16"}, {}], "precision bfloat16 and float32"),
+        ([{"precision": "float32"}], ""),
+    ],
+)
+def test_a_table_names_an_automatic_precision(build, runs, tmp_path, stamps, remark):
+    paths = [tmp_path / f"history{index}.parquet" for index in range(len(stamps))]
+    for path, stamp in zip(paths, stamps, strict=True):
+        config = {"config": '{"recipe": {"precision": "float32"}}'}
+        write_history(path, [{"step": 1, "loss": 1.0}], config | stamp)
+    trainings = {"trainings": {"pretraining": [*map(str, paths)]}}
+
+    _, out = build([row("x", [runs.record("mosi", [1, 0, 1, 1])]) | trainings])
+
+    (table,) = (path for path in out.glob("*.md"))
+    assert "".join(re.findall(r"precision [\w ]+", table.read_text())) == remark

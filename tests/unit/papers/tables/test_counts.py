@@ -6,12 +6,31 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from scipy import stats
 
-from docs.scripts.simulate_coverage import Design, clip_coverage, coverage, event_coverage
+from docs.scripts.simulate_coverage import (
+    Design,
+    clip_coverage,
+    coverage,
+    event_coverage,
+    total_coverage,
+)
 from pipelines import PipelineError, paired_gains
-from pipelines.features.evaluation.intervals import crossed_estimate
-from pipelines.features.evaluation.metrics import Repeat, score_tests
-from pipelines.labs.observations.metrics import Tally, agreement
-from pipelines.papers.tables.counts import counted, estimate, score_interval, summarise, undivided
+from pipelines.features.evaluation.intervals import crossed_estimate, estimate_mean
+from pipelines.features.evaluation.metrics import Repeat, paired_difference, score_tests
+from pipelines.labs.annotations.timed_events import Event
+from pipelines.labs.observations.metrics import (
+    Tally,
+    agreement,
+    count_discordant,
+    estimate_f1_gains,
+)
+from pipelines.papers.tables.counts import (
+    Count,
+    counted,
+    estimate,
+    score_interval,
+    summarise,
+    undivided,
+)
 from pipelines.papers.tables.counts_store import TableCounts, read_counts, write_counts
 
 
@@ -53,7 +72,7 @@ def test_intervals_cover_the_true_score_and_gain(changes):
 
 
 def test_a_recording_that_two_splits_test_counts_once():
-    run = {"a": (1, 9), "b": (4, 4), "c": (2, 5)}
+    run = {"a": Count(1, 9), "b": Count(4, 4), "c": Count(2, 5)}
 
     once = estimate({Repeat("one", 0): run})
     twice = estimate({Repeat("one", 0): run, Repeat("two", 0): run})
@@ -64,7 +83,8 @@ def test_a_recording_that_two_splits_test_counts_once():
 
 def test_three_videos_that_all_agree_prove_nothing():
     right, wrong = (
-        {Repeat("a", seed): dict.fromkeys("xyz", (hit, 1)) for seed in range(8)} for hit in (1, 0)
+        {Repeat("a", seed): dict.fromkeys("xyz", Count(hit, 1)) for seed in range(8)}
+        for hit in (1, 0)
     )
 
     assert estimate(right, wrong).p_value() > 0.05
@@ -76,7 +96,7 @@ def test_three_videos_that_all_agree_prove_nothing():
 @pytest.mark.parametrize(("correct", "total"), [(16, 20), (20, 20), (800, 1000)])
 def test_one_test_recording_confirms_nothing(correct, total):
     row, baseline = (
-        {Repeat("a", seed): {"day1": (hits, total)} for seed in range(2)}
+        {Repeat("a", seed): {"day1": Count(hits, total)} for seed in range(2)}
         for hits in (correct, 0.75 * total)
     )
 
@@ -99,10 +119,59 @@ def test_the_same_answers_have_one_interval_in_reports_and_tables(correct):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("num_recordings", [4, 10])
-@pytest.mark.parametrize("simulation", [clip_coverage, event_coverage])
-def test_the_intervals_of_reports_hold_from_four_recordings_on(simulation, num_recordings):
-    assert min(simulation(num_recordings, (20, 20), num_experiments=300)) > 89
+@pytest.mark.parametrize("num_recordings", [5, 10, 30])
+def test_the_intervals_of_reports_hold_for_unequal_groups(num_recordings):
+    coverages = clip_coverage(num_recordings, (2, 40), 300) + total_coverage(num_recordings, 300)
+    coverages += event_coverage(num_recordings, (2, 40), 300)
+
+    # 300 experiments have a standard error of 1.4 points.
+    assert min(coverages) >= 90
+    assert np.mean(coverages) >= 94
+
+
+@pytest.mark.parametrize("num_seeds", [1, 3])
+def test_recordings_that_agree_by_chance_keep_the_noise_of_their_clips(tmp_path, num_seeds):
+    # Each of five recordings gains 9 of its 50 clips, and loses 2.
+    new, old = (np.tile(np.repeat(hits, [9, 2, 30, 9]), 5) for hits in ([1, 0, 1, 0], [0, 1, 1, 0]))
+    recordings = np.repeat([*"abcde"], 50).tolist()
+    counts = {
+        (name, "top1"): {Repeat("a", seed): counted(hits, recordings) for seed in range(num_seeds)}
+        for name, hits in {"new": new, "old": old}.items()
+    }
+    write_counts(tmp_path / "counts.csv", TableCounts(counts, {}))
+
+    low, high = estimate(*read_counts(tmp_path / "counts.csv").counts.values()).gain_interval()
+
+    assert (high - low) / 2 > 100 * 1.96 * stats.sem(new - old)
+    assert (low, high) == pytest.approx(paired_difference(new - old, recordings))
+
+
+def test_a_mean_of_clusters_that_agree_keeps_the_noise_of_its_values():
+    values = np.tile([1.0, 9.0], 3)
+
+    _, low, high = estimate_mean(values, [*"aabbcc"])
+
+    assert (high - low) / 2 >= stats.t.ppf(0.975, 5) * stats.sem(values)
+    expected = stats.ttest_1samp(values, 0).confidence_interval()
+    assert estimate_mean(values, [*"abcdef"])[1:] == pytest.approx(expected)
+
+
+def test_gained_and_lost_events_widen_a_gain_of_zero():
+    true = [Event(10 * index, 10 * index + 2, "rear") for index in range(20)]
+    shared_false, new_false = Event(300, 302, "rear"), Event(400, 402, "rear")
+    new, old = [*true[:16], shared_false], [*true[4:], shared_false]
+    tallies = [Tally(40, 34, 32, 20, 17, 16, 1, 0)] * 5
+
+    assert count_discordant(true, [*new, new_false], old) == 9
+    _, gain = estimate_f1_gains(tallies, tallies, 5 * count_discordant(true, new, old))
+
+    assert gain.high > 100 * 1.96 * math.sqrt(40) * (1 - 32 / 37 / 2) / 92.5
+
+
+def test_the_precision_of_few_detections_is_as_uncertain_as_they_are():
+    precision = agreement([Tally(50, 1, 1, 50, 1, 1, 1, 0)] * 5).precision
+
+    assert precision.low <= 100 * stats.binomtest(5, 5).proportion_ci(method="wilson").low + 1e-9
 
 
 def test_the_deviation_is_over_splits_or_else_over_seeds():
@@ -149,7 +218,9 @@ def test_edited_counts_are_refused(stored, edit):
 
 
 NAMES = st.text("a1=+-',;\"ü/", min_size=1, max_size=4) | st.just("seed")
-RUNS = st.dictionaries(NAMES, st.tuples(st.integers(0, 5), st.integers(5, 9)), min_size=1)
+WITH_OUTCOMES = st.text("01", min_size=1).map(lambda text: Count(text.count("1"), len(text), text))
+COUNTS = st.builds(Count, st.integers(0, 5), st.integers(5, 9), st.just("")) | WITH_OUTCOMES
+RUNS = st.dictionaries(NAMES, COUNTS, min_size=1)
 
 
 @settings(derandomize=True, max_examples=30, deadline=None)

@@ -132,9 +132,9 @@ def test_the_best_row_comes_first_and_gaps_are_paired_by_seed(build, runs):
 
     first, second, last = table.itertuples()
     assert (first.method, first.top1_mean, first.num_seeds) == ("mosi", "55.0", "2")
-    # Gaps 11 and 9: mean 10, and seeds and videos each add a variance of 1.
-    # The half width is hypot(12.706, 1.984).
-    assert (first.paired_gap_to_random, first.gap_low, first.gap_high) == ("10.0", "-2.86", "22.86")
+    # Gaps 11 and 9: mean 10. Seeds add a variance of 1, and videos the rest of their own
+    # noise, which is 4 + 1. The half width is hypot(12.706, 2 * 1.984).
+    assert (first.paired_gap_to_random, first.gap_low, first.gap_high) == ("10.0", "-3.31", "23.31")
     assert (second.method, second.paired_gap_to_random) == ("random", "")
     assert (last.status, last.reason) == ("unavailable", "no vectors")
     assert (last.backbone, last.frames, last.resolution) == ("trajectories", "", "")

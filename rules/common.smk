@@ -49,6 +49,7 @@ from pipelines.runner.plan import (
     person_boxes,
     pretraining,
     runs,
+    score_order,
     student,
     table_names,
     tables,
@@ -177,6 +178,11 @@ def preprocessing(mem_mb, gpus=0):
 def small_datasets_first(bonus=0):
     """Return a preprocessing job's priority, so that the first trainings get their inputs early."""
     return lambda wildcards: bonus - int(wildcards.shard.rpartition("-")[2])
+
+
+def in_table_order(wildcards):
+    """Return a network job's priority; see pipelines/runner/plan/score_order.py."""
+    return score_order.training_priority(plan, wildcards)
 
 
 QUICK, SHARD, LONG = growing(4000, 60), preprocessing(2000), growing(8000, 720)

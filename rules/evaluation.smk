@@ -16,6 +16,7 @@ rule finetune:
         "logs/evaluation/finetune/{stage}-{method}-{split}-seed{seed}.log",
     benchmark:
         "benchmarks/evaluation/finetune/{stage}-{method}-{split}-seed{seed}.tsv"
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: TRAINING_THREADS
@@ -45,6 +46,7 @@ rule test_model:
         "logs/evaluation/test_model/{stage}-{method}-{split}-seed{seed}-{role}.log",
     benchmark:
         "benchmarks/evaluation/test_model/{stage}-{method}-{split}-seed{seed}-{role}.tsv"
+    priority: score_order.TEST_PRIORITY
     conda:
         ENVIRONMENT
     threads: NETWORK_THREADS
@@ -70,6 +72,7 @@ rule retrieve:
         "logs/evaluation/retrieve/{stage}-{method}-{split}-seed{seed}.log",
     benchmark:
         "benchmarks/evaluation/retrieve/{stage}-{method}-{split}-seed{seed}.tsv"
+    priority: score_order.TEST_PRIORITY
     conda:
         ENVIRONMENT
     threads: RETRIEVAL_THREADS
@@ -97,6 +100,7 @@ rule finetune_detector:
         "logs/evaluation/finetune_detector/{stage}-{method}-{split}-seed{seed}.log",
     benchmark:
         "benchmarks/evaluation/finetune_detector/{stage}-{method}-{split}-seed{seed}.tsv"
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: TRAINING_THREADS
@@ -126,6 +130,7 @@ rule detect_actions:
         "logs/evaluation/detect_actions/{stage}-{method}-{split}-seed{seed}.log",
     benchmark:
         "benchmarks/evaluation/detect_actions/{stage}-{method}-{split}-seed{seed}.tsv"
+    priority: score_order.TEST_PRIORITY
     conda:
         ENVIRONMENT
     threads: NETWORK_THREADS

@@ -24,7 +24,7 @@ rule pretrain:
         "logs/pretraining/pretrain/{stage}-{recipe}-{source}-seed{seed}.log",
     benchmark:
         "benchmarks/pretraining/pretrain/{stage}-{recipe}-{source}-seed{seed}.tsv"
-    priority: 10
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: loader_threads(NETWORK_MB, COMPUTE["num_processes"], computed(planned_work.vectors_mb))

@@ -16,7 +16,7 @@ rule train_teacher:
         "logs/training/train_teacher/{stage}-{labels}.{modality}.seed{seed}.log",
     benchmark:
         "benchmarks/training/train_teacher/{stage}-{labels}.{modality}.seed{seed}.tsv"
-    priority: 10
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: TRAINING_THREADS
@@ -43,7 +43,7 @@ rule extract_features:
         "logs/training/extract_features/{stage}-{teacher}-{dataset}-shard-{shard}.log",
     benchmark:
         "benchmarks/training/extract_features/{stage}-{teacher}-{dataset}-shard-{shard}.tsv"
-    priority: 10
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: NETWORK_THREADS
@@ -66,7 +66,7 @@ rule fit_clusters:
         "logs/training/fit_clusters/{stage}-{teacher}-{source}.log",
     benchmark:
         "benchmarks/training/fit_clusters/{stage}-{teacher}-{source}.tsv"
-    priority: 10
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: CPU_THREADS
@@ -91,7 +91,7 @@ rule assign_pseudolabels:
         "logs/training/assign_pseudolabels/{stage}-{teacher}-{source}.log",
     benchmark:
         "benchmarks/training/assign_pseudolabels/{stage}-{teacher}-{source}.tsv"
-    priority: 10
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: COMPUTE["num_threads"]
@@ -121,7 +121,7 @@ rule self_train:
         "logs/training/self_train/{stage}-{teacher}-{source}.log",
     benchmark:
         "benchmarks/training/self_train/{stage}-{teacher}-{source}.tsv"
-    priority: 10
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: TRAINING_THREADS
@@ -150,7 +150,7 @@ rule distill_motion:
         "logs/training/distill_motion/{stage}-{teacher}-{source}.log",
     benchmark:
         "benchmarks/training/distill_motion/{stage}-{teacher}-{source}.tsv"
-    priority: 10
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: TRAINING_THREADS
@@ -178,7 +178,7 @@ rule train_supervised:
         "logs/training/train_supervised/{stage}-{source}-seed{seed}.log",
     benchmark:
         "benchmarks/training/train_supervised/{stage}-{source}-seed{seed}.tsv"
-    priority: 10
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: TRAINING_THREADS

@@ -118,7 +118,7 @@ rule fit_encoder:
         "logs/trajectories/fit_encoder/{stage}-{source}.log",
     benchmark:
         "benchmarks/trajectories/fit_encoder/{stage}-{source}.tsv"
-    priority: 10
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: COMPUTE["num_threads"]
@@ -175,7 +175,7 @@ rule cluster_vectors:
         "logs/trajectories/cluster_vectors/{stage}-{source}.log",
     benchmark:
         "benchmarks/trajectories/cluster_vectors/{stage}-{source}.tsv"
-    priority: 10
+    priority: in_table_order
     conda:
         ENVIRONMENT
     threads: CPU_THREADS

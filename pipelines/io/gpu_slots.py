@@ -4,6 +4,7 @@ A job that uses a GPU occupies one of that GPU's slots, each of which is a lock 
 releases the lock when the job ends, even after `kill -9`.
 """
 
+import functools
 import logging
 import os
 import re
@@ -107,6 +108,15 @@ def local_gpu() -> Gpu | None:
         largest = sorted(gpus, key=lambda gpu: gpu.memory_gb)[-len(visible) :]
         return next(iter(largest), None)
     return None
+
+
+@functools.cache
+def lacks_bfloat16() -> bool:
+    """Return whether this machine has GPUs, all of them older than Ampere (capability 8.0)."""
+    command = ["nvidia-smi", "--query-gpu=compute_cap", "--format=csv,noheader"]
+    with suppress(OSError, subprocess.SubprocessError, ValueError):
+        return max(map(float, subprocess.check_output(command, timeout=30).split())) < 8
+    return False
 
 
 def _locked(path: Path) -> IO[str] | None:

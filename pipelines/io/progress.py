@@ -5,7 +5,7 @@ import os
 import re
 import sys
 import time
-from collections.abc import Iterable, Iterator, Sized
+from collections.abc import Callable, Iterable, Iterator, Sized
 from pathlib import Path
 from typing import NamedTuple
 
@@ -17,12 +17,13 @@ LOG_SECONDS = 30.0
 REPORT_SECONDS = 5.0
 _TAIL_BYTES = 4096
 # "train: 30 of 50 steps, 2.0 steps/s, 10 s left" or "train: 50 of 50 steps in 25.0 s, 2.0 steps/s".
-_LINE = re.compile(r": (\d+) of (\d+) (\w+)(?: in [\d.]+ s)?, [\d.]+ \3/s(?:, (\d+) s left)?")
+# A training adds "; loss 4.1 (chance 4.62), validation 0.12".
+_LINE = re.compile(
+    r": (\d+) of (\d+) (\w+)(?: in [\d.]+ s)?, [\d.]+ \3/s(?:, (\d+) s left)?(?:; (.+))?"
+)
 
 # Log messages of a training that the workflow parses. Each is followed by a step number.
 CHECKPOINT_SAVED, RESUMED = "saved a checkpoint after step", "resumed after step"
-# The workflow shows this warning from a job's log while the job runs.
-WAITS_FOR_DATA = "the GPU waits for data"
 
 log = logging.getLogger(__name__)
 
@@ -32,6 +33,7 @@ class Logged(NamedTuple):
     total: int
     unit: str
     seconds_left: int
+    health: str = ""
 
 
 def logged_progress(path: Path) -> Logged | None:
@@ -44,10 +46,10 @@ def logged_progress(path: Path) -> Logged | None:
         return None
     if not reports:
         return None
-    done, total, unit, seconds = reports[-1]
+    done, total, unit, seconds, health = reports[-1]
     if not seconds and done != total:
         return None
-    return Logged(int(done), int(total), unit, int(seconds or 0))
+    return Logged(int(done), int(total), unit, int(seconds or 0), health.strip())
 
 
 class Progress:
@@ -62,6 +64,7 @@ class Progress:
     ) -> None:
         self.label, self.total, self.unit = label, total, unit
         self._is_shown = is_shown
+        self.describe_health: Callable[[], str] = str  # Text to append to each logged line.
         self.first = self.done = done
         self._bar: Bar | None = None
         self._task = TaskID(0)
@@ -104,7 +107,7 @@ class Progress:
         if self.done > done:
             seconds = (self.total - self.done) * (now - since) / (self.done - done)
             left = f", {seconds:.0f} s left"
-        return f"{self._counted}, {self._rate(now)}{left}"
+        return f"{self._counted}, {self._rate(now)}{left}; {self.describe_health()}".rstrip("; ")
 
     def __exit__(self, *error: object) -> None:
         if self._bar is not None:

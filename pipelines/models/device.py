@@ -151,10 +151,18 @@ def exclusive(device: torch.device) -> AbstractContextManager[object]:
 MEMORY_FORMATS = {4: torch.channels_last, 5: torch.channels_last_3d}
 
 
+def resolve_precision(precision: Precision, device: torch.device) -> Precision:
+    """Replace `auto` by bfloat16 on a GPU that has it, and otherwise by float32."""
+    if precision != "auto":
+        return precision
+    is_native = device.type == "cuda" and torch.cuda.is_bf16_supported(including_emulation=False)
+    return "bfloat16" if is_native else "float32"
+
+
 def check_precision(precision: Precision, device: torch.device) -> None:
     """Reject half precision on all devices but CUDA GPUs, and bfloat16 where it is emulated."""
     setting = "--config set=training.common.precision"
-    if precision != "float32" and device.type != "cuda":
+    if precision not in ("auto", "float32") and device.type != "cuda":
         raise ConfigError(
             f"precision {precision} needs a CUDA GPU, found the device {device}: on CPU, weight "
             "gradients of (3, 1, 1) convolutions can be non-finite (pipelines/models/backbones.py)"
@@ -170,7 +178,7 @@ def check_precision(precision: Precision, device: torch.device) -> None:
 
 def arithmetic(precision: Precision, device: torch.device) -> AbstractContextManager[object]:
     """Return the autocast context for forward passes; weights always stay float32."""
-    if precision == "float32":
+    if (precision := resolve_precision(precision, device)) == "float32":
         return nullcontext()
     # Weights that were cast under `no_grad` would stay in the cache, and then get no gradient.
     return torch.autocast(device.type, getattr(torch, precision), cache_enabled=False)

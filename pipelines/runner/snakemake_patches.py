@@ -121,6 +121,24 @@ def keep_one_timer() -> None:
     JobScheduler._schedule_reevalutation = restart_timer
 
 
+def order_jobs(scheduler: Snakemake, may_start: Callable[[Snakemake], bool]) -> None:
+    """Hold back ready jobs until `may_start`, and submit the selected jobs by priority.
+
+    Snakemake fills a free GPU at once, and submits a round's jobs to a cluster in arbitrary order.
+    An input that only orders jobs would make them fail together, and run again together.
+    """
+    _signature(scheduler, "job_selector", "jobs")
+    select = scheduler.job_selector
+
+    def select_in_order(jobs: Collection[Snakemake]) -> list[Snakemake]:
+        # If no job is running, the awaited ones can't finish, as after a failure.
+        allowed = {job for job in jobs if may_start(job)}
+        selected = select(allowed if allowed or scheduler.running else jobs)
+        return sorted(selected, key=lambda job: -job.priority)
+
+    scheduler.job_selector = select_in_order
+
+
 def _signature(owner: Snakemake, name: str, *parameters: str) -> inspect.Signature:
     """Return the signature of a function that is to be patched, if it has these parameters."""
     function = getattr(owner, name, None)

@@ -93,7 +93,7 @@ def choose_device(
     """
     device = compute["device"]
     precisions = _training_precisions(jobs)
-    half = sorted(precisions - {"float32"})
+    half = sorted(precisions - {"auto", "float32"})
     if half and device == "cpu":
         raise ConfigError(
             f"precision {half[0]} needs a GPU, but compute.device is cpu. For a CPU, add --config "

@@ -57,7 +57,7 @@ class LabelsConfig(Config):
         return bool(self.per_class or self.groups_per_class) or self.fraction < 1
 
 
-Precision = Literal["float32", "bfloat16", "float16"]
+Precision = Literal["auto", "float32", "bfloat16", "float16"]
 NotNegative = Annotated[float, Meta(ge=0)]
 BelowOne = Annotated[float, Meta(ge=0, lt=1)]
 Trainable = (
@@ -230,8 +230,9 @@ class RecipeConfig(Config):
     # Checkpoint to use: the `best` on the validation set, or the `last`.
     checkpoint: Literal["best", "last"] = "best"
     grad_accum_steps: Count = 1  # Gradient accumulation: batches per optimiser step.
-    # Precision of the forward and backward pass; weights stay float32. Both half precisions need
-    # CUDA. float16 scales the loss, and is for GPUs without bfloat16, such as the T4 and V100.
+    # Precision of the forward and backward pass; weights stay float32. The full-size presets have
+    # `auto`: bfloat16 on a GPU that has it, and otherwise float32. Both half precisions need CUDA.
+    # float16 scales the loss, and is for GPUs without bfloat16, such as the T4 and V100.
     precision: Precision = "float32"
     clip_grad_norm: Positive | None = None  # Maximum gradient norm; null disables clipping.
 

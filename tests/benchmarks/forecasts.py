@@ -2,7 +2,7 @@
 
 In an empty folder, with the clone on PYTHONPATH and a simulated GPU:
 
-    python -m tests.simulated_cuda.machines "RTX 4090" python -m tests.benchmarks.forecasts
+    python -m tests.simulated_cuda.machines H200 python -m tests.benchmarks.forecasts
 
 It writes forecasts.csv: the steps of docs/full_size.md on 16 cores, each without the jobs of
 earlier steps, its cheap checks, each paper's main table on 16 and 32 cores, and each paper's total.
@@ -43,7 +43,7 @@ DOWNSCALED = {"set": "trajectories.max_height_px=256"}
 def read_mb_per_second(plan, jobs):
     """Return the highest rate at which a training reads frames and motion maps."""
     measured, rates = estimates.measured_throughputs(), [0]
-    for group, (job, *_) in forecast.job_groups(plan, jobs):
+    for group, (job, *_) in forecast.fitted_groups(plan, jobs):
         if isinstance(group.work, Training) and group.work.loading:
             samples = {
                 part.dataset: forecast.sample_videos(plan, part.dataset) for part in group.videos

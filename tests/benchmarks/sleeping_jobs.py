@@ -4,9 +4,10 @@ In an empty folder, with the clone on PYTHONPATH:
 
     python -m tests.simulated_cuda.machines "RTX 4090" python -m tests.benchmarks.sleeping_jobs 16
 
-It prints a row for that many cores: what is done when the first training starts, and the hours of
-the whole run. Jobs sleep for the cost model's time on the complete datasets, which is stored in
-hours.csv; an existing file is used, so that two versions can get the same durations.
+It prints a row for that many cores: what is done when the first training starts, the hour of each
+score, and the hours of the whole run. Jobs sleep for the cost model's time on the complete
+datasets, which is stored in hours.csv; an existing file is used, so that two versions can get the
+same durations.
 """
 
 import argparse
@@ -103,6 +104,9 @@ class SleepingJobs:
             self._done[rule.name] += 1
             self._gpu_seconds += (time.monotonic() - began) * job["resources"].get("gpu", 0)
             self._ended = time.monotonic()
+            if rule.name == "test_model":
+                row = f"{job['wildcards'].method} {job['wildcards'].split}"
+                self.result.setdefault("scores", {})[row] = self._hours(self._ended - self._started)
 
     def _seconds(self, rule, job):
         rows = self.hours[self.hours["stage"] == rule]

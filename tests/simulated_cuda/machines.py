@@ -10,6 +10,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 # Memory in MiB, driver and compute capability.
 GPUS = {
+    "H200": "143771, 580.65.06, 9.0",
     "RTX 4090": "24564, 580.65.06, 8.9",
     "RTX 3090": "24576, 535.183.01, 8.6",  # Its driver is too old for CUDA 13.
     "Tesla T4": "15360, 580.65.06, 7.5",

@@ -277,3 +277,16 @@ def test_without_the_profile_an_unusable_gpu_is_named_before_the_cpu_trains(smok
 
     assert answer.returncode == 0, answer.stdout
     assert answer.stdout.index("Tesla V100") < answer.stdout.index("jobs done")
+
+
+@pytest.mark.parametrize(("gpu", "precision"), [("RTX 4090", "bfloat16"), ("Tesla T4", "float32")])
+def test_the_job_chooses_and_records_its_precision(workspace, gpu, precision):
+    work = on_gpus(login_node := workspace(), gpu)
+    overlay = {"set": "training.common.precision=auto"}
+
+    answer = work.snakemake(RANDOM, "--cores", "2", overlay=overlay)
+
+    assert answer.returncode == 0, answer.stdout
+    stamp = json.loads(torch.load(work.folder / RANDOM, weights_only=True)["stamp"])
+    assert stamp["precision"] == precision
+    assert not login_node.plan(RANDOM, overlay=overlay)

@@ -30,6 +30,23 @@ def test_the_first_training_starts_before_most_flow(tmp_path, num_cores):
     assert json.loads(printed)["flow_done_percent"] < 15
 
 
+def test_motionfit_is_scored_before_any_other_pretraining_takes_the_gpu(tmp_path):
+    options = "16", "--speed-up", "40000", "--shards", "0.02"
+
+    printed = subprocess.check_output(
+        [sys.executable, "-m", "tests.benchmarks.sleeping_jobs", *options],
+        cwd=tmp_path,
+        env=with_gpus(environment(REPOSITORY)),
+    )
+
+    scores = [*json.loads(printed)["scores"]]
+    pretrained = [row for row in scores if not row.startswith(("random", "mars"))]
+    assert scores[0] == "random split1"
+    assert pretrained[:3] == ["motionfit split1", "mers split1", "supervised split1"]
+    assert pretrained.index("motionfit split2") < pretrained.index("mers split2")
+    assert len(scores) == 15
+
+
 @pytest.mark.parametrize(
     ("profile", "cores", "settings", "num_threads"),
     [

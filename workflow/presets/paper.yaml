@@ -48,6 +48,7 @@ evaluation:
 full_size:
   validation: {by_group: false} # MotionFit, section 4.2: random videos
   training:
+    common: {precision: auto}
     supervised: {clips: {horizontal_flip: true}, checkpoint: last} # as in torchvision's recipe, which has no validation set
   pretraining:
     # MoSI's code masks after the colour jitter; the paper gives no order.

@@ -101,12 +101,18 @@ def has_gradient(module: nn.Module) -> bool:
     return 0 < sum(float(gradient.abs().sum()) for gradient in gradients) < math.inf
 
 
+def is_disconnected(backbone: nn.Module) -> bool:
+    """Return whether a backbone is not frozen, and yet no loss so far has depended on it."""
+    weights = [weight for weight in backbone.parameters() if weight.requires_grad]
+    return bool(weights) and all(weight.grad is None for weight in weights)
+
+
 def warn_of_objective(task: OwnTask, loss: Tensor, reference: str) -> None:
     backbone, code = task.model.backbone, code_loading.allowed[reference]
     if not loss.isfinite():
         log.warning("%s: the loss on random clips is %s", reference, loss.item())
-    if all(weight.grad is None for weight in backbone.parameters()):
-        log.warning("%s: no gradient reaches the backbone, the only part that is saved", reference)
+    if not any(weight.requires_grad for weight in backbone.parameters()):
+        log.warning("%s: the backbone, the only part that is saved, is frozen", reference)
     if isinstance(backbone, OwnBackbone) and (match := _BY_NAME.search(code.files[code.path])):
         text = "%s: the names of backbone.%s() start with `network.`; call it on backbone.network"
         log.warning(text, reference, match[1])

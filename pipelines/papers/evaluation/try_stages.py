@@ -18,7 +18,7 @@ from pipelines.io.command import Arguments, run
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.imported_modules import list_loaded_modules, record_modules
 from pipelines.models.backbones import NUM_CHANNELS, build_backbone
-from pipelines.models.device import arithmetic, device
+from pipelines.models.device import arithmetic, device, resolve_precision
 from pipelines.models.heads import Classifier, build_classifier, trainable_stages
 from pipelines.models.memory import NoEstimateError, Pass, budget_gb, peak_bytes
 from pipelines.models.own_backbone import OwnBackbone
@@ -26,7 +26,7 @@ from pipelines.models.recomputation import recompute_activations
 from pipelines.papers.evaluation import trial_findings as findings
 from pipelines.papers.evaluation.retrieve import check_map, pool_map
 from pipelines.papers.pretraining.import_weights import load_file
-from pipelines.papers.pretraining.pretrain_own import OwnTask
+from pipelines.papers.pretraining.pretrain_own import NO_GRADIENT, OwnTask
 from pipelines.papers.training import distributed
 from pipelines.papers.training.engine import on_device
 from pipelines.papers.training.fitting import Fit, choose_fit
@@ -46,6 +46,7 @@ from pipelines.settings.training import RecipeConfig
 # On a CPU, such as a login node's, a test batch with more pixels than this is reduced to two
 # videos.
 MAX_PIXELS = 3_000_000
+NUM_GRADIENT_STEPS = 8  # An objective must reach the backbone within this many steps.
 _NEEDS_GPU = re.compile(r"CUDA|NVIDIA|GPU")
 
 
@@ -135,6 +136,9 @@ def _try_training(
     recipe = msgspec.convert(
         {key: values[key] for key in RecipeConfig.__struct_fields__}, RecipeConfig
     )
+    recipe = msgspec.structs.replace(
+        recipe, precision=resolve_precision(recipe.precision, device())
+    )
     channels = NUM_CHANNELS | ({"edges": MAP_KINDS[edge_kind].num_channels} if edge_kind else {})
     whole = _empty_batch(
         recipe, clips, {name: channels[name] for name in values.get("reads", [modality])}
@@ -167,12 +171,24 @@ def _try_training(
         findings.refuse_lack_of_negatives(task, values.get("code", "the loss"))
     if isinstance(task, OwnTask):
         findings.check_backbone_is_rebuilt(task.model, build(), values["code"])
+        _check_gradient(
+            task, videos_of(batch, slice(2 if is_cut else None)), recipe, values["code"]
+        )
         findings.warn_of_objective(task, loss, values["code"])
     else:
         findings.warn_of_linear_probe(task.model, backbone_name, values.get("trainable", "all"))
 
 
-def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit) -> Tensor:
+def _check_gradient(task: OwnTask, batch: Batch, recipe: RecipeConfig, reference: str) -> None:
+    """Refuse an objective that never reaches the backbone; it may fill a queue first."""
+    for step in range(1, NUM_GRADIENT_STEPS):
+        if findings.is_disconnected(task.model.backbone):
+            _take_step(task, batch, recipe, Fit(), step)
+    if findings.is_disconnected(task.model.backbone):
+        raise ConfigError(f"{reference}: {NO_GRADIENT}")
+
+
+def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit, step: int = 0) -> Tensor:
     batch = {
         name: torch.rand(value.shape) if getattr(value, "is_meta", False) else value
         for name, value in batch.items()
@@ -181,7 +197,7 @@ def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit) -> Tens
     precision = precision if device().type == "cuda" else "float32"
     if fit.is_recomputed:
         recompute_activations(task)
-    task.to(device()).before_step(0)
+    task.to(device()).before_step(step)
     with arithmetic(precision, device()):
         loss = task(batch)["loss"]
     loss.backward()

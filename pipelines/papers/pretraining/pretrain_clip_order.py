@@ -4,6 +4,7 @@ This equals MotionFit's loss on RGB with the classification weight lambda set to
 """
 
 import functools
+import math
 
 from torch import Tensor
 from torch.nn.functional import cross_entropy
@@ -31,6 +32,7 @@ class ClipOrder(Task):
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         logits, orders = self._predict(batch)
         accuracy = (logits.argmax(-1) == orders).float().mean()
+        self.chance_loss = math.log(logits.shape[-1])
         return {"loss": cross_entropy(logits, orders), "top1": accuracy}
 
     def score(self, batch: Batch) -> Tensor:

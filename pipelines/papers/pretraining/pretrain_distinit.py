@@ -3,6 +3,7 @@
 The target of a clip is the teacher's prediction for one of its frames, drawn at random.
 """
 
+import math
 from functools import partial
 
 import numpy as np
@@ -36,6 +37,7 @@ class SoftLabels(Task):
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         logits, targets = self._predict(batch)
         agreement = (logits.argmax(1) == targets.argmax(1)).float().mean()
+        self.chance_loss = math.log(logits.shape[-1])
         return {"loss": cross_entropy(logits, targets), "top1": agreement}
 
     def score(self, batch: Batch) -> Tensor:

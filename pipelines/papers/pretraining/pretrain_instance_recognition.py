@@ -104,6 +104,8 @@ class InstanceRecognition(BankTask):
             positive = (embeddings * rows[index]).sum(dim=1)
             negative = torch.bmm(negative_rows, embeddings[:, :, None])[:, :, 0]
         loss = LOSSES[options.form](positive, negative, options.temperature, num_videos)
+        zeros = torch.zeros_like(positive), torch.zeros_like(negative)
+        self.chance_loss = LOSSES[options.form](*zeros, options.temperature, num_videos)
         return {"loss": loss} | self.health(embeddings, index)
 
 

@@ -143,6 +143,7 @@ class LocalAggregation(memory_bank.BankTask):
         neighbours = background_neighbours(similarity, self.options.num_neighbours)
         is_close = close_neighbours(self.clusters, index, neighbours)
         near = similarity.gather(1, neighbours)
+        self.chance_loss = local_aggregation_loss(torch.zeros_like(near), is_close, 1.0)
         return {
             "loss": local_aggregation_loss(near, is_close, self.options.temperature),
             "close_share": is_close.float().mean(),

@@ -117,6 +117,7 @@ class MotionDistillation(Task):
         options = self.options
         logits = contrast_logits(visual, options.temperature)
         terms = modist_terms(visual, motion, options.temperature, options.terms, options.negatives)
+        self.chance_loss = len(terms) * logits.isfinite().sum(dim=1).log().mean()
         return {
             "loss": torch.stack(list(terms.values())).sum(),
             **terms,

@@ -7,6 +7,7 @@ held-out videos.
 Shapes: B images per batch, R square crops of each, C_T labels, S x S px.
 """
 
+import math
 from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
@@ -322,6 +323,7 @@ class MotionClassification(Task):
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         logits, labels = self._predict(batch)
         accuracy = (logits.argmax(-1) == labels).float().mean()
+        self.chance_loss = math.log(logits.shape[-1])
         return {"loss": cross_entropy(logits, labels), "top1": accuracy}
 
     def score(self, batch: Batch) -> Tensor:

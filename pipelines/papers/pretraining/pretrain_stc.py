@@ -6,6 +6,7 @@ features of some frames. It predicts whether the frames come from the clip or fr
 Shapes: N clips, P pairs per clip, of which the first is positive.
 """
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
@@ -48,6 +49,7 @@ class Correspondence(Task):
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         margins = self._margins(batch)
+        self.chance_loss = math.log(2)
         loss = _balanced(functional.softplus(-margins)).mean()
         return {"loss": loss, "top1": _balanced(margins > 0).mean()}
 

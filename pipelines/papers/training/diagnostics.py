@@ -12,7 +12,6 @@ from typing import NamedTuple
 
 import torch
 
-from pipelines.io.progress import WAITS_FOR_DATA
 from pipelines.papers.training.distributed import rank
 
 log = logging.getLogger(__name__)
@@ -50,7 +49,7 @@ class Diagnostics:
         if is_judged and (share := data_wait(self._latest)) > MAX_DATA_WAIT:
             self._may_advise = False
             log.warning(
-                f"{WAITS_FOR_DATA} {100 * share:.0f} % of the time. If there are cores for "
+                f"the GPU waits for data {100 * share:.0f} % of the time. If there are cores for "
                 "them, raise compute.num_workers and run the same command again; the training "
                 "resumes"
             )

@@ -8,11 +8,13 @@ import shutil
 import sys
 import time
 import zipfile
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
+from statistics import fmean
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
@@ -149,6 +151,8 @@ class Run:
     num_micro_batches: int = 1  # Micro-batches per batch, see `pipelines.papers.training.fitting`.
     is_recomputed: bool = False  # Whether the task has activation checkpointing.
     grad_norm: float = math.nan  # L2 norm of the latest gradient, before clipping.
+    constants: Mapping[str, float] = field(default_factory=dict)  # Logged with every step.
+    latest_losses: deque[float] = field(default_factory=lambda: deque(maxlen=20))
 
     def __post_init__(self) -> None:
         # Small gradients underflow in float16 unless the loss is scaled up.
@@ -216,9 +220,18 @@ class Run:
         scores = [row["validation_score"] for row in self.history if "validation_score" in row]
         return learning_rate(self.recipe.schedule, self.recipe.learning_rate, self.step, scores)
 
+    def describe_health(self) -> str:
+        """Return the mean of the latest losses, their value at chance, and the last validation."""
+        text = f"loss {fmean(self.latest_losses):.3g}"
+        if not math.isnan(chance := float(self.task.chance_loss)):
+            text += f" (chance {chance:.3g})"
+        if self.history and "validation_score" in self.history[-1]:
+            text += f", validation {self.history[-1]['validation_score']:.3g}"
+        return text
+
     def add(self, values: Mapping[str, float]) -> None:
         """Accumulate the logged scalars of one step."""
-        for name, value in values.items():
+        for name, value in {**values, **self.constants}.items():
             self.sums[name] = self.sums.get(name, 0.0) + value
             self.counts[name] = self.counts.get(name, 0.0) + 1
         if self.num_micro_batches > self.sums.get(MICRO_BATCHES, 1):
@@ -283,6 +296,7 @@ def train(
         _prefetching_thread(device) as prefetcher,
         Progress(label, num_steps, "steps", done=run.step, is_shown=rank() == 0) as progress,
     ):
+        progress.describe_health = run.describe_health
         while group:
             rate = run.learning_rate()
             for parameters in run.optimizer.param_groups:
@@ -307,6 +321,7 @@ def train(
             task.after_step()
             step_seconds = time.monotonic() - started
             run.step += 1
+            run.latest_losses.append(values["loss"])
             run.add(values | {"learning_rate": rate})
             measured = diagnostics.add(Step(step_seconds, waited_seconds, run.grad_norm))
             if report_step:

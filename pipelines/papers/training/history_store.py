@@ -29,6 +29,7 @@ class HistoryRow(NamedTuple):
     - neighbour_top1: k-nearest-neighbour accuracy on labelled training videos, 0 to 1, if the
       recipe has a `neighbour_score`.
     - num_micro_batches: the maximum number of micro-batches per batch, if any batch was split.
+    - bfloat16_share: with `precision: auto`, the share of the steps that ran in bfloat16.
     - num_processes: for a user's objective, the number of processes, if there were several.
     """
 

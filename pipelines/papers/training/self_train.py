@@ -79,6 +79,7 @@ class NeighbourClassification(Task):
         )
         logits = logits.reshape(*clips.shape[:2], *logits.shape[1:])
         is_correct = logits[:, :, CURRENT].argmax(-1) == batch["label"][..., CURRENT]
+        self.chance_loss = neighbour_loss(torch.zeros_like(logits), batch["label"])
         return {"loss": neighbour_loss(logits, batch["label"]), "top1": is_correct.float().mean()}
 
     def score(self, batch: Batch) -> Tensor:

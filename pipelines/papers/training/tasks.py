@@ -74,6 +74,8 @@ class Task(nn.Module):
     may_release_weights: bool = False
     # The entry of a batch that holds the model's input.
     modality: str = "rgb"
+    # The loss of a network that ignores its input, on the latest batch; NaN if unknown.
+    chance_loss: float | Tensor = math.nan
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         """Return the loss and logged scalars of one batch."""
@@ -175,6 +177,7 @@ class Classification(Task):
         """Return the multi-clip loss and the top-1 accuracy over clips."""
         logits = _per_clip(self.model, self.augmented(batch))
         accuracy = (logits.argmax(-1) == batch["label"]).float().mean()
+        self.chance_loss = math.log(logits.shape[-1])
         return {"loss": multi_clip_loss(logits, batch["label"]), "top1": accuracy}
 
     def score(self, batch: Batch) -> Tensor:
@@ -226,7 +229,9 @@ class FeatureDistillation(Task):
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         """Return the weighted mean squared error of the features."""
         student = self.model.features(batch["rgb"].flatten(0, 1))
-        return {"loss": self.alpha * functional.mse_loss(student, self.teacher(batch))}
+        targets = self.teacher(batch)
+        self.chance_loss = self.alpha * _error_of_mean(targets)
+        return {"loss": self.alpha * functional.mse_loss(student, targets)}
 
     def score(self, batch: Batch) -> Tensor:
         """Return the negative mean squared error per clip, shape (B * R,)."""
@@ -254,8 +259,15 @@ class Mars(Classification):
         student = self.model.features(self.augmented(batch).flatten(0, 1))
         logits, labels = self.model.classify(student), batch["label"].flatten()
         accuracy = (logits.argmax(-1) == labels).float().mean()
-        error = self.alpha * functional.mse_loss(student, self.teacher(batch))
+        targets = self.teacher(batch)
+        error = self.alpha * functional.mse_loss(student, targets)
+        self.chance_loss = math.log(logits.shape[-1]) + self.alpha * _error_of_mean(targets)
         return {"loss": functional.cross_entropy(logits, labels) + error, "top1": accuracy}
+
+
+def _error_of_mean(targets: Tensor) -> Tensor:
+    """Return the MSE of predicting the batch's mean for all targets (N, D)."""
+    return targets.float().var(dim=0, correction=0).mean()
 
 
 def clip_streams(batch: Batch, num_clips: int) -> tuple[Tensor, Tensor]:
@@ -318,11 +330,13 @@ class ClassAndOrder(Classification):
         order_logits = self.head(shuffled(features, orders))
         order = functional.cross_entropy(order_logits, orders)
         ordered = (order_logits.argmax(-1) == orders).float().mean()
+        self.chance_loss = (1 - self.class_weight) * math.log(order_logits.shape[-1])
         if self.class_weight == 0:
             return {"loss": order, "top1": ordered}
         logits = self.model.classify(features.flatten(0, 1)).reshape(*features.shape[:2], -1)
         accuracy = (logits.argmax(-1) == batch["label"]).float().mean()
         classes = multi_clip_loss(logits, batch["label"])
+        self.chance_loss += self.class_weight * math.log(logits.shape[-1])
         loss = self.class_weight * classes + (1 - self.class_weight) * order
         return {"loss": loss, "top1": accuracy, "order_top1": ordered}
 

@@ -24,7 +24,13 @@ from pipelines.io.errors import ConfigError
 from pipelines.io.former_outputs import FormerOutputs
 from pipelines.io.provenance import module_of
 from pipelines.models.backbones import Backbone
-from pipelines.models.device import channels_last, check_precision, compile_backbones, device
+from pipelines.models.device import (
+    channels_last,
+    check_precision,
+    compile_backbones,
+    device,
+    resolve_precision,
+)
 from pipelines.models.heads import Adapter, merged
 from pipelines.models.memory import budget_gb
 from pipelines.models.recomputation import recompute_activations
@@ -42,7 +48,7 @@ from pipelines.papers.training.engine import (
     train,
 )
 from pipelines.papers.training.fitting import Fit, choose_fit
-from pipelines.papers.training.history_remarks import failure
+from pipelines.papers.training.history_remarks import COLLAPSED, NO_LOSS, failure
 from pipelines.papers.training.history_store import write_history
 from pipelines.papers.training.live_curves import TENSORBOARD, LiveCurves
 from pipelines.papers.training.optimizer import build_optimizer, in_steps, shares_by_depth
@@ -50,6 +56,9 @@ from pipelines.papers.training.tasks import Task
 from pipelines.papers.training.training_data import Sample, Samples, data_digest
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import KEPT_FOLDER, KEPT_NOTE, RecipeConfig, ValidationConfig
+
+# History column with `precision: auto`: the share of an interval's steps that ran in bfloat16.
+BFLOAT16_SHARE = "bfloat16_share"
 
 
 def prepare(seed: int, device_name: str | None = None) -> torch.device:
@@ -144,7 +153,14 @@ def _train(
 ) -> None:
     """Train to the end of the schedule, and save model and history."""
     recipe, task, validate = args.recipe, training.task, training.validate
+    # If one process lacks bfloat16, all use float32.
+    precision = max(distributed.gather_lists([resolve_precision(recipe.precision, device())]))
+    recipe = msgspec.structs.replace(recipe, precision=precision)
     run = _new_run(task, recipe, training.num_videos, _fit(training, recipe))
+    if args.recipe.precision == "auto":
+        log.info("precision: %s", precision)
+        identity = {**identity, "precision": precision}
+        run.constants = {BFLOAT16_SHARE: float(precision == "bfloat16")}
     # Config key compute.tensorboard.
     has_tensorboard = os.environ.get("PIPELINE_TENSORBOARD") == "1"
     is_first = distributed.rank() == 0
@@ -159,6 +175,18 @@ def _train(
             _save(path, task.model.state_dict(), step, args, training, identity, notes)
             log.info("kept the network as %s", path)
 
+    reported_failures = {""}
+
+    def report_interval(curves: LiveCurves, row: Mapping[str, float]) -> None:
+        curves.add_interval(row)
+        predicate = failure(pd.DataFrame(run.history))
+        is_last = run.step == run.recipe.schedule.length
+        # Early in a training, chance level and a frozen backbone may be as intended.
+        if (is_last or predicate in (COLLAPSED, NO_LOSS)) and predicate not in reported_failures:
+            reported_failures.add(predicate)
+            text = "by step %d, this training %s; check its learning rate and its loss"
+            log.warning(text, run.step, predicate)
+
     with LiveCurves(args.history.parent, has_tensorboard) if is_first else nullcontext() as curves:
         if curves:
             curves.add_settings(identity["config"])
@@ -171,7 +199,7 @@ def _train(
             device(),
             module_of(args).rsplit(".", 1)[-1],
             training.measures,
-            curves.add_interval if curves else ignore_row,
+            partial(report_interval, curves) if curves else ignore_row,
             partial(report_step, curves) if curves else None,
         )
         if training.precise_bn_batches:
@@ -268,10 +296,12 @@ def _publish(
     run: Run, args: TrainingArguments, training: Training, identity: Mapping[str, str]
 ) -> None:
     notes = {"best_validation_score": f"{run.best_score:.6f}"} if training.validate else {}
+    if run.constants:  # A training may have resumed on another kind of GPU.
+        shares = [row[BFLOAT16_SHARE] for row in run.history]
+        is_used = {"bfloat16": max(shares) > 0, "float32": min(shares) < 1}
+        identity = {**identity, "precision": " and ".join(filter(is_used.get, is_used))}
     write_history(args.history, run.history, identity)
     _save(args.out, *run.final_weights(), args, training, identity, notes | _split_note(run))
-    if predicate := failure(pd.DataFrame(run.history)):
-        log.warning("this training %s; check its learning rate and its loss", predicate)
 
 
 def _split_note(run: Run) -> dict[str, str]:

@@ -4,15 +4,17 @@ This is coarse, since planning can't import PyTorch; `papers/training/fitting.py
 """
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from pipelines.io.errors import ConfigError
 from pipelines.io.gpu_slots import local_gpu
 from pipelines.io.memory_budget import does_not_fit, needed_gb
 from pipelines.runner.costs.estimates import measured_throughputs
 from pipelines.runner.costs.planned_work import job_groups
-from pipelines.runner.costs.work import FeatureExtraction, Testing, Training, clip_mp
+from pipelines.runner.costs.work import FeatureExtraction, Jobs, Testing, Training, clip_mp
 from pipelines.runner.plan.job import Job
 from pipelines.runner.plan.plan import Plan
 from pipelines.settings.sections import Section
@@ -42,13 +44,27 @@ def memory_needs(plan: Plan, jobs: Iterable[Job]) -> dict[Job, Need]:
         ):
             if isinstance(work, Training):
                 num_processes = compute["num_nodes"] * compute["num_processes"]
-                need = _training(work, job.stage.settings["recipe"], num_processes)
+                is_half = work.recipe.precision != "float32" and compute["device"] != "cpu"
+                need = _training(work, job.stage.settings["recipe"], num_processes, is_half)
             else:
                 least = _weights_gb(work.backbone) + _clip_gb(work, "evaluate")
                 need = Need(least, least, least)
             # MoDist trains two networks in one job.
             needs[job] = Need(*map(sum, zip(need, needs.get(job, Need()), strict=True)))
     return needs
+
+
+def fitted_groups(
+    plan: Plan, jobs: Collection[Job], is_local: bool = False
+) -> list[tuple[Jobs, list[Job]]]:
+    """Return `job_groups`, with activation checkpointing in the trainings that need it to fit."""
+    groups, budget_gb = job_groups(plan, jobs), known_budget_gb(plan.settings.compute, is_local)
+    needs = memory_needs(plan, jobs) if budget_gb else {}
+    for index, (group, members) in enumerate(groups):
+        is_too_large = needs.get(members[0], Need()).whole > (budget_gb or 0)
+        if isinstance(group.work, Training) and is_too_large:
+            groups[index] = replace(group, work=replace(group.work, is_recomputed=True)), members
+    return groups
 
 
 def _weights_gb(backbone: str) -> float:
@@ -59,10 +75,10 @@ def _clip_gb(work: Training | Testing | FeatureExtraction, kind: str) -> float:
     return needed_gb(clip_mp(work.clips) * measured_throughputs()[kind, work.backbone, "memory"])
 
 
-def _training(work: Training, recipe: Section, num_processes: int) -> Need:
+def _training(work: Training, recipe: Section, num_processes: int, is_half: bool) -> Need:
     num_videos = math.ceil(work.recipe.batch_size / num_processes)
     clips_per_video = work.clips_per_video or work.recipe.clips_per_video
-    scale = clips_per_video * (1.0 if work.recipe.precision == "float32" else 0.5)
+    scale = clips_per_video * (0.5 if is_half else 1.0)
     whole, recomputed, forward = (
         scale * _clip_gb(work, "evaluate" if work.is_probe else kind)
         for kind in ("train", "recompute", "evaluate")

@@ -9,7 +9,15 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from pipelines.runner.costs.work import AnyVideo, Jobs, Manifests, TypicalVideo, Videos, Volume
+from pipelines.runner.costs.work import (
+    HALF_PRECISION,
+    AnyVideo,
+    Jobs,
+    Manifests,
+    TypicalVideo,
+    Videos,
+    Volume,
+)
 
 MEASURED = Path(__file__).with_name("measured_throughputs.csv")
 # Measurements by (work, variant, device). The variant is a network or method, or "" if there is
@@ -87,6 +95,8 @@ def with_sums(table: pd.DataFrame) -> pd.DataFrame:
 
 def speed_of(measured: Measured, work: str, variant: str, device: str) -> float | None:
     """Return the throughput per hour, measured or extrapolated from FLOPs; None if unknown."""
+    if device == "cpu":  # A CPU trains in float32.
+        work = work.removesuffix(HALF_PRECISION)
     if (work, variant, device) in measured:
         return measured[work, variant, device]
     if work == "recluster":
@@ -97,12 +107,12 @@ def speed_of(measured: Measured, work: str, variant: str, device: str) -> float 
     if device == "cpu":
         reference = measured.get((work, "any network", device))
         return reference / operations[0] if reference and operations[0] else None
-    learning = "train" if work == "evaluate" else work
+    learning = work.replace("evaluate", "train")
     reference = measured.get((learning, KNOWN_ON_GPU, "gpu"))
     if reference is None or operations[0] is None or operations[1] is None:
         return None
     # The backward pass takes twice as many operations as the forward pass.
-    return reference * operations[1] / operations[0] * (3 if work == "evaluate" else 1)
+    return reference * operations[1] / operations[0] * (1 if work == learning else 3)
 
 
 def _gpu_operations(measured: Measured) -> float:
@@ -195,7 +205,8 @@ def _hours_by_device(volume: Volume, repeats: float, measured: Measured) -> dict
     for device in ("cpu", "gpu"):
         speeds = [speed_of(measured, *speed, device) for speed in volume.speeds]
         if None not in speeds:
-            hours[device] = sum(amount * volume.effort / speed for speed in speeds if speed)
+            first, *rest = (amount / speed for speed in speeds if speed)
+            hours[device] = volume.effort * first + sum(rest)
     for work, variant, extra in volume.cpu_work:
         if "cpu" in hours and (speed := measured.get((work, variant, "cpu"))):
             hours["cpu"] += repeats * extra / speed
@@ -205,7 +216,9 @@ def _hours_by_device(volume: Volume, repeats: float, measured: Measured) -> dict
 def _remarks_on_hours(volume: Volume, hours: Mapping[str, float], measured: Measured) -> list[str]:
     """Return remarks on which hours are extrapolated, and which are missing."""
     names = " and ".join(" ".join(speed).strip() for speed in volume.speeds)
-    scaled = [name for name in hours if any((*s, name) not in measured for s in volume.speeds)]
+    on_cpu = [(work.removesuffix(HALF_PRECISION), variant) for work, variant in volume.speeds]
+    keys = {"cpu": on_cpu, "gpu": volume.speeds}
+    scaled = [name for name in hours if any((*key, name) not in measured for key in keys[name])]
     remarks = [f"{device}_hours extrapolated from the FLOPs of {names}" for device in scaled]
     if "cpu" not in hours:
         remarks.append(f"{names} not measured on a CPU")

@@ -15,7 +15,12 @@ import pandas as pd
 
 from pipelines.io.errors import PipelineError, listed
 from pipelines.labs.features.step_settings import STEP_SECONDS
-from pipelines.runner.costs.device_memory import describe_memory, known_budget_gb, memory_needs
+from pipelines.runner.costs.device_memory import (
+    describe_memory,
+    fitted_groups,
+    known_budget_gb,
+    memory_needs,
+)
 from pipelines.runner.costs.durations import duration, with_start
 from pipelines.runner.costs.estimates import (
     REFERENCE_GPU,
@@ -27,7 +32,7 @@ from pipelines.runner.costs.estimates import (
 )
 from pipelines.runner.costs.hardware import flow_slowness, slowness
 from pipelines.runner.costs.job_time import JobTime, describe_data_wait
-from pipelines.runner.costs.planned_work import WORK, job_groups
+from pipelines.runner.costs.planned_work import WORK
 from pipelines.runner.costs.schedule import Demand, Resources, makespan
 from pipelines.runner.costs.work import (
     OTHER_VIDEO,
@@ -83,12 +88,9 @@ class Forecast(NamedTuple):
     total: Total  # Compute hours and disk space if a GPU were used.
     free_gb: float
     remarks: Sequence[str] = ()  # Further lines to print, such as the GPU memory needed.
-    # A recommended workflow profile, or "". For a run that is too large, it is part of `advice`.
-    profile: str = ""
 
     def __str__(self) -> str:
-        profile = [self.profile] if self.profile and not self.excess else []
-        return "\n".join([self._time_and_disk(), *self.remarks, *profile])
+        return "\n".join([self._time_and_disk(), *self.remarks])
 
     def _time_and_disk(self) -> str:
         time = f"{self.seconds / 60:.0f} min" if 90 < self.seconds < 600 else duration(self.seconds)
@@ -109,15 +111,14 @@ class Forecast(NamedTuple):
     @property
     def advice(self) -> str:
         """Return advice on a run that is too large."""
-        manual = "For smaller presets, fewer classes and lossy codecs, see docs/costs.md."
-        return f"{self.profile}\n{manual}".lstrip()
+        return "For smaller presets, fewer classes and lossy codecs, see docs/costs.md."
 
 
 def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forecast:
     """Estimate a run from the settings of its jobs and a sample of its videos."""
     compute, num_cores = plan.settings.compute, limits.cores
     num_gpus = math.ceil(limits.gpus / compute["jobs_per_gpu"])
-    groups = job_groups(plan, jobs)
+    groups = fitted_groups(plan, jobs, is_local=num_gpus > 0)
     summaries = [summary for summary, _ in groups]
     samples = {name: sample_videos(plan, name) for name in datasets_of(summaries)}
     table = estimate_from_samples(summaries, samples)
@@ -152,26 +153,7 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
             *_describe_memory(plan, jobs),
             *describe_data_wait(times.values(), compute, num_cores // max(1, num_gpus)),
         ],
-        suitable_profile(plan, jobs, num_gpus),
     )
-
-
-def suitable_profile(plan: Plan, jobs: Collection[Job], num_gpus: int) -> str:
-    """Recommend the profile 1_gpu for full-size float32 training on one GPU; else return ""."""
-    targets = {job.wildcards.get("target", "") for job in jobs} & {*plan.settings.targets}
-    is_full_size = any(plan.settings.presets.is_full_size(plan.preset(name)) for name in targets)
-    recipes = (job.stage.settings.get("recipe", {}) for job in jobs if job.name in WORK)
-    if (
-        num_gpus == 1
-        and is_full_size
-        and any(recipe.get("precision") == "float32" for recipe in recipes)
-    ):
-        return (
-            "With one GPU, add --workflow-profile 1_gpu: it trains in bfloat16 and stores large "
-            "datasets as H.264, for about half the time and disk space. Choose it before the first "
-            "job, since switching later repeats finished trainings; see docs/full_size.md."
-        )
-    return ""
 
 
 def _without_cost_model(jobs: Mapping[Job, Demand]) -> set[str]:

@@ -5,10 +5,11 @@ import functools
 import numpy as np
 import pandas as pd
 
+from pipelines.runner.costs.device_memory import fitted_groups
 from pipelines.runner.costs.estimates import datasets_of, estimate_from_samples
 from pipelines.runner.costs.forecast import sample_videos, seconds_by_video
 from pipelines.runner.costs.job_time import JobTime
-from pipelines.runner.costs.planned_work import WORK, job_groups
+from pipelines.runner.costs.planned_work import WORK
 from pipelines.runner.costs.work import Clustering, Jobs
 from pipelines.runner.plan.job import Job
 from pipelines.runner.plan.plan import Plan
@@ -18,7 +19,7 @@ def job_minutes(plan: Plan, job: Job, num_cores: int, has_gpu: bool) -> float:
     """Return a job's minutes on the reference CPU and GPU; 0 if unknown."""
     if job.name not in WORK:
         return seconds_by_video(plan, job) / 60
-    ((group, _), *_) = job_groups(plan, [job])
+    ((group, _), *_) = fitted_groups(plan, [job])
     # Assume one process per job; only trainings can have more.
     compute = plan.settings.compute | {"num_processes": 1}
     if isinstance(group.work, Clustering):  # K-means computes on all its cores.

@@ -9,6 +9,7 @@ import msgspec
 from msgspec.structs import replace
 
 from pipelines.io.errors import ConfigError
+from pipelines.io.gpu_slots import lacks_bfloat16
 from pipelines.models.encoder_files import PUBLISHED_INPUT, EncoderInput, transformer
 from pipelines.runner.costs.estimates import measured_throughputs
 from pipelines.runner.costs.work import (
@@ -86,11 +87,13 @@ def _share(plan: Plan, job: Job) -> Fraction:
     return Fraction(1, int(job.wildcards.get("shard", "1")[-4:]))
 
 
-def grouped(plan: Plan, jobs: Iterable[Job], rows: Mapping[str, Iterable[Job]]) -> list[Jobs]:
-    """Group jobs as `job_groups` does; `rows` names the jobs that each row of a table needs."""
+def grouped(
+    groups: Iterable[tuple[Jobs, list[Job]]], rows: Mapping[str, Iterable[Job]]
+) -> list[Jobs]:
+    """Label the results of `job_groups`; `rows` names the jobs that each row of a table needs."""
     return [
         replace(group, rows=tuple(row for row in rows if group.work and {*same} & {*rows[row]}))
-        for group, same in job_groups(plan, jobs)
+        for group, same in groups
     ]
 
 
@@ -140,6 +143,8 @@ def _fitting(plan: Plan, stage: Stage) -> Training | Testing:
 def _training(plan: Plan, stage: Stage) -> Training:
     recipe, backbone = stage.settings["recipe"], stage.settings["backbone"]
     common = {key: recipe[key] for key in RecipeConfig.__struct_fields__ if key in recipe}
+    if common["precision"] == "auto":
+        common["precision"] = "float32" if lacks_bfloat16() else "bfloat16"
     clips = _clips(stage)
     is_modist = recipe.get("objective") == "modist"
     # MoDist takes two clips of a video and trains on one; the other goes to the momentum encoder.

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import msgspec
 
+from pipelines.runner.costs.device_memory import fitted_groups
 from pipelines.runner.costs.estimates import datasets_of
 from pipelines.runner.costs.planned_work import grouped
 from pipelines.runner.plan.classifiers import features_folder
@@ -27,10 +28,10 @@ def build_plan(plan: Plan, target: str) -> Stage:
     if plan.settings.targets[target]["encoder"]:
         folder = f"results/{features_folder(plan, target, ENCODER_ROWS[0])}/{dataset}"
         wanted += [f"{folder}/shard-{shard}.h5" for shard in plan.datasets.shards(dataset)]
-    settings: Section = {"jobs": grouped(plan, behind(wanted), rows)}
+    settings: Section = {"jobs": grouped(fitted_groups(plan, behind(wanted)), rows)}
     everything = [*settings["jobs"]]
     for name, tables in _tables_of_papers(plan, target).items():
-        jobs = grouped(plan, behind([f"results/{table}.csv" for table in tables]), {})
+        jobs = grouped(fitted_groups(plan, behind([f"results/{name}.csv" for name in tables])), {})
         settings.setdefault("papers", []).append({"name": name, "tables": tables, "jobs": jobs})
         everything += jobs
     return Stage(msgspec.to_builtins(settings), dataset=[*datasets_of(everything)])

@@ -20,6 +20,7 @@ from pipelines.video.datasets.splits import videos_in_share
 Manifests = Mapping[str, Sequence[ProbedVideo]]
 
 
+HALF_PRECISION = " bfloat16"  # Suffix of the work in measured_throughputs.csv.
 # AVA annotates this many seconds of each video.
 AVA_SECONDS = 897
 # Overhead of K-means per point-centroid pair, expressed in feature dimensions.
@@ -103,7 +104,7 @@ class Volume(NamedTuple):
     is_on_gpu: bool = True  # Whether the work can run on a GPU.
     # Megapixels that the data loader reads, each with the key of its measured loading speed.
     loaded_mp: tuple[tuple[str, float], ...] = ()
-    effort: float = 1.0  # Time per unit, relative to the measured configuration.
+    effort: float = 1.0  # Time per unit of the first of `speeds`, relative to its measurement.
     # Further work on a CPU core, as (work, variant, amount).
     cpu_work: tuple[tuple[str, str, float], ...] = ()
 
@@ -292,6 +293,7 @@ class Training(Task):
     loading: tuple[Loading, ...] = ()
     is_probe: bool = False  # A linear probe has no backward pass through the backbone.
     trained_share: float = 1.0  # Share of the backbone's FLOPs that needs a backward pass.
+    is_recomputed: bool = False  # Activation checkpointing repeats the forward pass of that share.
     num_models: int = 1  # Files written: the final network and intermediate checkpoints.
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
@@ -307,19 +309,21 @@ class Training(Task):
         )
         if self.tera_operations is not None:
             # The backward pass takes twice as many operations as the forward pass.
-            operations = (1 if self.is_probe else 3) * num_clips * self.tera_operations
+            operations = (
+                (1 if self.is_probe else 3 + self.is_recomputed) * num_clips * self.tera_operations
+            )
             volume = _operations(operations, "model", ("model", size), self.num_models)
             return volume._replace(loaded_mp=loaded)
-        learning = "evaluate" if self.is_probe else training_work(recipe.precision)
-        speeds = [(learning, self.backbone)]
-        if self.has_teacher:
-            speeds.append(("evaluate", self.backbone))
+        # Frozen networks run under the same autocast. float16 counts as bfloat16.
+        suffix = "" if recipe.precision == "float32" else HALF_PRECISION
+        passes = ["evaluate" if self.is_probe else "train", *["evaluate"] * self.has_teacher]
+        speeds = [(f"{work}{suffix}", self.backbone) for work in passes]
         amount = num_clips * clip_mp(self.clips)
         volume = Volume(
             amount, "MP of clips", tuple(speeds), "model", ("model", size), self.num_models
         )
         # The backward pass, two thirds of a step, ends at the first trained stage.
-        effort = 1.0 if self.is_probe else (1 + 2 * self.trained_share) / 3
+        effort = 1.0 if self.is_probe else (1 + (2 + self.is_recomputed) * self.trained_share) / 3
         return volume._replace(loaded_mp=loaded, effort=effort)
 
 
@@ -404,11 +408,6 @@ class Jobs(Config):
     videos: tuple[Videos, ...] = ()
     repeats: int | float = 1  # Passes over the videos, summed over the jobs.
     rows: tuple[str, ...] = ()  # Table rows that need these jobs.
-
-
-def training_work(precision: str) -> str:
-    """Return the throughput key for training at this precision; float16 counts as bfloat16."""
-    return "train" if precision == "float32" else "train bfloat16"
 
 
 def stored_frames(video: AnyVideo, frames: FramesConfig) -> int:

@@ -13,6 +13,7 @@ from pipelines.papers.tables.definition import yaml_files
 from pipelines.runner.plan.datasets import Datasets
 from pipelines.runner.plan.job import Job
 from pipelines.runner.plan.own_tables import own_tables
+from pipelines.runner.plan.precision import StagesInAnyPrecision
 from pipelines.runner.plan.stage import Stages
 from pipelines.settings.checks import converted
 from pipelines.settings.layers import Change
@@ -54,13 +55,16 @@ class Plan:
         paths = map(relative, config_files)
         self.config_files = [path for path in paths if path != "config.yaml"]
         self.datasets = Datasets(settings, is_main_process)
-        self.stages = Stages()
+        self.stages: Stages = StagesInAnyPrecision()
         # Names of the table rows that can't be measured, keyed by "table: reason".
         self.missing_rows: dict[str, dict[str, None]] = {}
         # Settings of the measured rows, keyed by "result/row".
         self.rows: dict[str, RowSettings] = {}
         # Row names, keyed by the hash of a fine-tuning or test stage.
         self.row_names: dict[str, str] = {}
+        # The order of stages by (hash, source), and the papers' scores by the hash of a test stage.
+        self.ranks: dict[tuple[str, str], int] = {}
+        self.published_scores: dict[str, str] = {}
         self._files_by_key = files_by_key or {}
         self._warned_schedules: set[ScheduleConfig] = set()
 

@@ -33,6 +33,7 @@ from pipelines.runner.plan.scope import (
     table_scope,
     teacher_differences,
 )
+from pipelines.runner.plan.score_order import note_published, rank_runs
 from pipelines.runner.plan.stage import Stage
 from pipelines.runner.plan.table_rows import (
     base_preset,
@@ -84,6 +85,8 @@ def build_table(plan: Plan, target: str, table: str) -> Stage:
     scope = _scope(plan, target, table, result, rows, wanted, uses_source)
     check_videos(plan, target, [run for row in rows for run in row["runs"]], "train", "test")
     add_codecs(plan, rows)
+    rank_runs(plan, rows)
+    note_published(plan, rows, is_mean_of_splits=about.splits == "all")
 
     dataset = plan.dataset(target)
     settings = {
@@ -231,7 +234,10 @@ def _method_rows(
     about, preset = definition(plan, table, target), plan.settings.presets[plan.preset(target)]
     defined, downloads = about.rows_by_key(), needed_weights(preset)
     references = [row.method for row in about.references if row.method in methods]
-    for method in dict.fromkeys([*(row.method for row in about.rows), *references, *methods]):
+    is_full_size = plan.settings.presets.is_full_size(plan.preset(target))
+    # At full size, a row that the paper lacks is shown only if it is selected.
+    shown = [r.method for r in about.rows if r.printed or r.method in methods or not is_full_size]
+    for method in dict.fromkeys([*shown, *references, *methods]):
         title = recipe_title(plan, target, method) or method_name(method)
         row = defined.get(method) or RowDefinition(title, method)
         is_published = bool(about.published(row, plan.dataset(target)))

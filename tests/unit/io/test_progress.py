@@ -50,8 +50,8 @@ def test_progress_can_be_read_from_a_log(clock, caplog, monkeypatch, tmp_path):
         clock[0] += 2
         progress.advance(2)
         log.write_text(f"begun\n12:00:00 INFO {caplog.messages[-1]}\nsomething else\n")
-        assert logged_progress(log) == (6, 10, "videos", 4)
+        assert logged_progress(log) == (6, 10, "videos", 4, "")
         progress.advance(4)
     log.write_text("\n".join(caplog.messages))
 
-    assert logged_progress(log) == (10, 10, "videos", 0)
+    assert logged_progress(log) == (10, 10, "videos", 0, "")

@@ -30,19 +30,22 @@ def log(tmp_path):
 class Run:
     """A run of two jobs, told to a terminal as Snakemake tells it."""
 
-    def __init__(self, width, log):
+    def __init__(self, width, log, **options):
         self.running, self.log, self.out = set(), log, io.StringIO()
         console = Console(file=self.out, width=width or 80, height=20, force_terminal=bool(width))
-        self.terminal = Terminal(console, lambda: self.running, lambda job: "no video;\nadd one")
+        self.terminal = Terminal(
+            console, lambda: self.running, lambda job: "no video;\nadd one", **options
+        )
         self.tell("run_info", stats={"finetune": 2, "all": 1, "total": 3})
 
     def tell(self, event, **fields):
         record = {"msg": "Snakemake's words", "levelno": logging.INFO, "event": event, **fields}
         self.terminal.emit(logging.makeLogRecord(record))
 
-    def begin(self, number):
+    def begin(self, number, **wildcards):
         self.running.add(number)
-        self.tell("job_info", jobid=number, log=[str(self.log)], output=["x"], **FINETUNE)
+        job = FINETUNE | {"wildcards": FINETUNE["wildcards"] | wildcards}
+        self.tell("job_info", jobid=number, log=[str(self.log)], output=["x"], **job)
 
     def lines(self):
         """What stands below all that has been printed."""
@@ -109,6 +112,49 @@ def test_warnings_of_a_finished_job_are_shown(log):
     assert "skipped a.mp4: not a video" in shown
     assert "skipped e.mp4" not in shown
     assert f"2 more in {log}" in shown
+
+
+def test_a_warning_is_shown_once_while_its_job_runs_however_long_the_log(log):
+    log.write_text("11:00:00 WARNING of an earlier run\n")
+    run = Run(None, log)
+    run.begin(1)
+    (job,) = run.terminal.running_jobs()
+    assert job.news() == []
+
+    log.write_text(
+        "12:00:00 INFO step\n" * 1000 + "12:00:01 WARNING collapsed\n12:00:02 WARNING ha"
+    )
+
+    assert (job.news(), job.news()) == (["collapsed"], [])
+    log.write_text(log.read_text() + "lf a line\n")
+    run.tell("job_finished", job_id=1)
+    assert "half a line" in run.out.getvalue()
+    assert "collapsed" not in run.out.getvalue()
+
+
+@pytest.mark.parametrize("width", [80, 120])
+def test_a_training_shows_its_loss_and_validation_score(clock, log, width):
+    run, health = Run(width, log), "loss 6.21 (chance 6.91), validation -0.0123"
+    run.begin(1)
+    log.write_text(f"12:00:00 INFO finetune: 9 of 500 steps, 0.1 steps/s, 4910 s left; {health}\n")
+    (job,) = run.terminal.running_jobs()
+
+    assert run.lines()[1].split() == health.replace(",", "").split()
+    reports = []
+    for minute in range(10):
+        clock[0] = 100 + 60 * minute
+        reports += filter(None, [job.due_report()])
+    assert [report.endswith(health) for report in reports] == [True, True]
+
+
+def test_a_score_is_printed_beside_the_published_one(log):
+    run = Run(None, log, published_scores={"0" * 12: "published: 78.3"})
+    run.begin(1, stage="0" * 12)
+    log.write_text("12:00:00 INFO top-1 77.10 % on 3783 test videos\n")
+
+    run.tell("job_finished", job_id=1)
+
+    assert "77.10 % on 3783 test videos (published: 78.3)" in run.out.getvalue()
 
 
 def test_other_errors_of_snakemake_are_shown(log):

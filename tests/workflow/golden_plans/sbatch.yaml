@@ -13,19 +13,18 @@ each kind of job:
 - extract_edges             -p gpu -t 720 --mem 4000 --cpus-per-task=1 --gpus=1
 - extract_features          -p gpu -t 720 --mem 12026 --cpus-per-task=9 --gpus=1
 - extract_features          -p gpu -t 720 --mem 12034 --cpus-per-task=9 --gpus=1
-- extract_features          -p gpu -t 720 --mem 12837 --cpus-per-task=9 --gpus=1
 - extract_features          -p gpu -t 720 --mem 13094 --cpus-per-task=9 --gpus=1
 - extract_flow              -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - extract_steps             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - finetune                  -p gpu -t 2880 --mem 16001 --nodes=1 --cpus-per-task=9 --gpus=1
 - finetune                  -p gpu -t 2880 --mem 16003 --nodes=1 --cpus-per-task=9 --gpus=1
-- finetune                  -p gpu -t 2880 --mem 16897 --nodes=1 --cpus-per-task=9 --gpus=1
 - finetune                  -p gpu -t 2880 --mem 17651 --nodes=1 --cpus-per-task=9 --gpus=1
 - finetune                  -p gpu -t 2880 --mem 20707 --nodes=1 --cpus-per-task=9 --gpus=1
 - finetune                  -p gpu -t 2880 --mem 20864 --nodes=1 --cpus-per-task=9 --gpus=1
-- finetune                  -p gpu -t 2880 --mem 23017 --nodes=1 --cpus-per-task=11 --gpus=1
+- finetune                  -p gpu -t 2880 --mem 22290 --nodes=1 --cpus-per-task=14 --gpus=1
 - finetune                  -p gpu -t 2880 --mem 23096 --nodes=1 --cpus-per-task=14 --gpus=1
 - finetune                  -p gpu -t 2880 --mem 24204 --nodes=1 --cpus-per-task=14 --gpus=1
+- finetune                  -p gpu -t 2880 --mem 26234 --nodes=1 --cpus-per-task=14 --gpus=1
 - finetune                  -p gpu -t 2880 --mem 26421 --nodes=1 --cpus-per-task=14 --gpus=1
 - finetune_detector         -p gpu -t 2880 --mem 16001 --nodes=1 --cpus-per-task=9 --gpus=1
 - fit_clusters              -p cpu -t 480 --mem 4001 --ntasks=1 --cpus-per-task=9
@@ -60,7 +59,6 @@ each kind of job:
 - train_supervised          -p gpu -t 2880 --mem 22325 --nodes=1 --cpus-per-task=14 --gpus=1
 - train_teacher             -p gpu -t 2880 --mem 16001 --nodes=1 --cpus-per-task=9 --gpus=1
 - train_teacher             -p gpu -t 2880 --mem 16006 --nodes=1 --cpus-per-task=9 --gpus=1
-- train_teacher             -p gpu -t 2880 --mem 20707 --nodes=1 --cpus-per-task=9 --gpus=1
 - train_teacher             -p gpu -t 2880 --mem 20773 --nodes=1 --cpus-per-task=9 --gpus=1
 device=auto:
 - assign_pseudolabels       -p cpu -t 480 --mem 8000 --ntasks=1 --cpus-per-task=1

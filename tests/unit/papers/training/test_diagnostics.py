@@ -3,9 +3,7 @@ import math
 import pytest
 import torch
 
-from pipelines.io.progress import WAITS_FOR_DATA
 from pipelines.papers.training.diagnostics import NUM_JUDGED_STEPS, Diagnostics, Step
-from pipelines.runner.terminal import RunningJob
 
 
 @pytest.fixture(autouse=True)
@@ -33,11 +31,3 @@ def test_a_gpu_that_mostly_waits_gets_advice_once(caplog, device, burst_seconds,
         diagnostics.add(Step(1 + waited, waited, 1))
 
     assert caplog.text.count("compute.num_workers") == num_warnings
-
-
-def test_the_terminal_shows_the_advice_once_while_the_job_runs(tmp_path):
-    job = RunningJob("pretrain", {}, tmp_path / "job.log")
-    job.log.write_text(f"10:00:00 WARNING {WAITS_FOR_DATA} 80 %\n10:00:01 WARNING another\n")
-
-    assert "80 %" in job.news()
-    assert (job.news(), job.outcome()[1]) == ("", ["another"])

@@ -1,4 +1,5 @@
 import json
+import re
 
 import msgspec
 import pandas as pd
@@ -12,6 +13,7 @@ from pipelines.models.heads import build_classifier
 from pipelines.models.weights import load_stored_model
 from pipelines.papers.training import engine, trainer
 from pipelines.papers.training.diagnostics import Diagnostics
+from pipelines.papers.training.history_remarks import COLLAPSED
 from pipelines.papers.training.history_store import read_history
 from pipelines.papers.training.monitors import NonFiniteError
 from pipelines.papers.training.tasks import Classification, Task
@@ -164,3 +166,34 @@ def test_only_a_pretraining_keeps_the_networks_of_its_epochs(publish, tmp_path, 
     paths = (tmp_path / "out/checkpoints").iterdir()
     weights = {path.name: load_stored_model(path, "").state["weight"].item() for path in paths}
     assert weights == {"epoch1.pt": 4, "epoch2.pt": 3}
+
+
+def test_a_collapse_is_reported_once_at_the_validation_that_shows_it(publish, monkeypatch, caplog):
+    ranks = iter([3.0, 3.0, 1.0, 1.0, 1.0])
+    monkeypatch.setattr(engine, "feature_health", lambda features: {"feature_rank": next(ranks)})
+    schedule = ScheduleConfig("steps", 50, "step", (), 0.1, 0, 10)
+
+    publish(recipe=msgspec.structs.replace(RECIPE, schedule=schedule))
+
+    (warning,) = (record for record in caplog.records if record.levelname == "WARNING")
+    assert warning.args == (30, COLLAPSED)
+
+
+def test_the_progress_has_the_loss_its_chance_value_and_the_validation_score():
+    task = Classification(nn.Sequential(nn.Flatten(), nn.Linear(3, 5)), "rgb")
+    run = engine.Run(task, torch.optim.SGD(task.parameters()), RECIPE)
+    task({"rgb": torch.zeros(2, 1, 3), "label": torch.zeros(2, 1, dtype=torch.int64)})
+    run.latest_losses += [1.0, 2.0]
+    run.history.append({"validation_score": 0.25})
+
+    assert re.findall(r"[\d.]+", run.describe_health()) == ["1.5", "1.61", "0.25"]
+
+
+def test_an_automatic_precision_is_float32_on_a_cpu_and_is_recorded(publish):
+    explicit = load_stored_model(publish() / "out/model.pt", "")
+
+    folder = publish(recipe=msgspec.structs.replace(RECIPE, precision="auto"))
+
+    automatic = load_stored_model(folder / "out/model.pt", "")
+    assert automatic.stamp["precision"] == "float32"
+    assert torch.equal(automatic.state["weight"], explicit.state["weight"])

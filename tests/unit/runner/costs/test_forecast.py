@@ -6,8 +6,10 @@ import numpy as np
 import pytest
 
 from pipelines.io import gpu_slots
-from pipelines.runner.costs import hardware, loader_memory
-from pipelines.runner.costs.forecast import forecast, sample_videos, suitable_profile
+from pipelines.runner.costs import hardware, loader_memory, planned_work
+from pipelines.runner.costs.device_memory import fitted_groups
+from pipelines.runner.costs.estimates import estimate_from_samples
+from pipelines.runner.costs.forecast import forecast, sample_videos
 from pipelines.runner.costs.job_forecast import job_minutes
 from pipelines.runner.costs.job_time import JobTime, describe_data_wait
 from pipelines.runner.costs.loader_workers import affordable_workers, needed_workers
@@ -302,21 +304,25 @@ def test_kmeans_on_a_cluster_counts_all_its_cores(make_plan):
     assert alone / on_nine == pytest.approx(9)
 
 
-@pytest.mark.parametrize(
-    ("target", "precision", "num_gpus", "is_advised"),
-    [
-        ("ucf101", "float32", 1, True),
-        ("ucf101", "bfloat16", 1, False),
-        ("ucf101", "float32", 0, False),
-        ("ucf101", "float32", 8, False),
-        ("demo", "float32", 1, False),
-    ],
-)
-def test_one_gpu_at_full_size_is_led_to_its_profile(
-    make_plan, target, precision, num_gpus, is_advised
-):
-    stage = SimpleNamespace(settings={"recipe": {"precision": precision}})
-    table = FakeJob(name="build_table", wildcards={"target": target})
-    jobs = [table, FakeJob(name="finetune", wildcards={}, stage=stage)]
+@pytest.mark.slow
+def test_the_forecast_counts_precision_checkpointing_and_the_teacher(make_plan, monkeypatch):
+    def hours(method, precision, memory_gb=None, device="gpu_hours"):
+        changes = f"training.common.precision={precision} backbones.appearance=r2plus1d-18"
+        plan = make_plan(
+            set=f"{changes} evaluation.methods.{method}.schedule.length=1000",
+            compute={"device_memory_gb": memory_gb},
+        )
+        address = finetune(plan, "demo", method, "split1", 0)
+        ((group, _),) = fitted_groups(plan, [job_at(plan, "finetune", address, split="split1")])
+        return estimate_from_samples([group], {"demo": sample_videos(plan, "demo")})[device][0]
 
-    assert ("1_gpu" in suitable_profile(make_plan(), jobs, num_gpus)) == is_advised
+    monkeypatch.setattr(planned_work, "lacks_bfloat16", lambda: False)
+    usual = hours("random", "auto")
+
+    assert hours("random", "float32") / usual == pytest.approx(480 / 208, rel=0.02)
+    assert hours("mars", "auto") / usual == pytest.approx(4 / 3, rel=0.02)
+    assert hours("random", "auto", memory_gb=0.1) / usual == pytest.approx(4 / 3, rel=0.02)
+    assert hours("mars", "auto", memory_gb=0.1) / usual == pytest.approx(5 / 3, rel=0.02)
+    assert hours("mars", "auto", device="cpu_hours") == hours("mars", "float32", device="cpu_hours")
+    monkeypatch.setattr(planned_work, "lacks_bfloat16", lambda: True)
+    assert hours("random", "auto") == hours("random", "float32")

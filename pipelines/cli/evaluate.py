@@ -1,5 +1,7 @@
 """`motion evaluate` and `pipelines.evaluate`: score a model or features on labelled clips."""
 
+from __future__ import annotations  # `inspect.signature` must not evaluate lazy imports' names.
+
 import argparse
 import logging
 import shutil

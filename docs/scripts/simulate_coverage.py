@@ -14,7 +14,7 @@ from scipy.special import ndtr, ndtri
 
 from pipelines.features.evaluation.intervals import estimate_icc, estimate_mean
 from pipelines.features.evaluation.metrics import Repeat, paired_difference, score_tests
-from pipelines.labs.observations.metrics import Tally, agreement, estimate_f1_gains
+from pipelines.labs.observations.metrics import Tally, agreement
 from pipelines.papers.tables.counts import (
     Count,
     Counts,
@@ -165,7 +165,7 @@ def event_coverage(
 
 
 def total_coverage(num_recordings: int, num_experiments: int) -> list[float]:
-    """Return the coverage of a bias, an ICC, and a retrained detector's gains in time and event F1.
+    """Return the coverage of a bias and of an ICC.
 
     Animals have 30 bouts on average, from a negative binomial distribution. The detector finds
     80 % of them, and adds 3 false ones. The true values are estimated by pooling all experiments.
@@ -173,32 +173,14 @@ def total_coverage(num_recordings: int, num_experiments: int) -> list[float]:
     rng = np.random.default_rng(0)
     first = rng.negative_binomial(10, 0.25, (num_experiments, num_recordings))
     ratings = np.stack([first, rng.binomial(first, 0.8) + rng.poisson(3, first.shape)], axis=2)
-    before = [[simulate_detections((2, 40), rng) for _ in range(num_recordings)] for _ in ratings]
-    retrained = [[simulate_retraining(tally, rng) for tally in tallies] for tallies in before]
-    after = [[tally for tally, _ in results] for results in retrained]
-    discordant = [sum(count for _, count in results) for results in retrained]
 
-    def estimate_all(
-        counts: np.ndarray, new: list[Tally], old: list[Tally], num_discordant: int = 0
-    ) -> list[tuple]:
+    def estimate_both(counts: np.ndarray) -> list[tuple]:
         bias = estimate_mean(counts[:, 1] - counts[:, 0], [*map(str, range(len(counts)))])
-        return [bias, estimate_icc(counts), *estimate_f1_gains(new, old, num_discordant)]
+        return [bias, estimate_icc(counts)]
 
-    pooled = ([Tally(*np.sum(tests, axis=(0, 1)))] for tests in (after, before))
-    true_values = [value for value, *_ in estimate_all(ratings.reshape(-1, 2), *pooled)]
-    _, lows, highs = np.transpose(
-        [*map(estimate_all, ratings, after, before, discordant, strict=True)], (2, 0, 1)
-    )
+    true_values = [value for value, *_ in estimate_both(ratings.reshape(-1, 2))]
+    _, lows, highs = np.transpose([*map(estimate_both, ratings)], (2, 0, 1))
     return (100 * np.mean((lows <= true_values) & (true_values <= highs), axis=0)).tolist()
-
-
-def simulate_retraining(tally: Tally, rng: np.random.Generator) -> tuple[Tally, int]:
-    """Find 40 % of the missed events, lose 5 % of the others, and count both kinds of change."""
-    num_missed = tally.true_events - tally.right_events
-    gained, lost = rng.binomial(num_missed, rng.beta(2, 3)), rng.binomial(tally.right_events, 0.05)
-    events = gained - lost
-    seconds = 0.85 * events * tally.true_seconds / tally.true_events
-    return Tally(*np.add(tally, [0, seconds, seconds, 0, events, events, 0, 0])), gained + lost
 
 
 def write_row(name: str, coverages: list[float]) -> None:
@@ -221,8 +203,6 @@ if __name__ == "__main__":
             write_row(
                 f"{num_recordings} | {name}", clip_coverage(*arguments) + event_coverage(*arguments)
             )
-    sys.stdout.write(
-        f"\n| recordings | bias | ICC | gain in time F1 | gain in event F1 |\n|{'---|' * 5}\n"
-    )
+    sys.stdout.write(f"\n| recordings | bias | ICC |\n|{'---|' * 3}\n")
     for num_recordings in REPORT_RECORDINGS:
         write_row(str(num_recordings), total_coverage(num_recordings, NUM_EXPERIMENTS))

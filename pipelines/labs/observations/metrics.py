@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from pipelines.features.evaluation.intervals import estimate_gain, estimate_share
+from pipelines.features.evaluation.intervals import estimate_share
 from pipelines.io.arrays import DoubleArray
 from pipelines.labs.annotations.intervals import Span, merged, seconds, shared, within
 from pipelines.labs.annotations.timed_events import POINT_SECONDS, Event, with_length
@@ -90,35 +90,6 @@ def agreement(tallies: Sequence[Tally]) -> Agreement:
     num_detected = min(num_true, ratios[3][:, 1].sum())  # The trials of the precision.
     sample_sizes = num_true, num_true, num_true, num_detected, num_true
     return Agreement(*map(_measure, ratios, sample_sizes, strict=True))
-
-
-def estimate_f1_gains(
-    tallies: Sequence[Tally], baseline: Sequence[Tally], num_discordant: int
-) -> list[Measured]:
-    """Return the paired gains of time F1 and event F1, for the same groups and annotations.
-
-    `num_discordant` is the sum of `count_discordant` over all recordings.
-    """
-    gains, ratios = [], _list_ratios(tallies)[:2]
-    for new, old in zip(ratios, _list_ratios(baseline), strict=False):
-        # One event more or less changes F1 by at most this much.
-        effect = (1 - new[:, 0].sum() / max(2 * new[:, 1].sum(), 1e-9)) / ratios[1][:, 1].sum()
-        sums = (new[:, 0], new[:, 1]), (old[:, 0], old[:, 1])
-        gain = estimate_gain(*sums, _count_true(tallies), num_discordant * effect**2)
-        low, high = gain.gain_interval()
-        gains.append(Measured(gain.mean, max(-100.0, low), min(100.0, high)))
-    return gains
-
-
-def count_discordant(true: Sequence[Event], new: Sequence[Event], old: Sequence[Event]) -> int:
-    """Count the true positives and the false positives that only one of two detectors has."""
-    recalled, false_positives = [], []
-    for detected in (new, old):
-        true_indices = {index: true_index for true_index, index in matches(true, detected)}
-        recalled.append({*true_indices.values()})
-        false_positives.append([e for index, e in enumerate(detected) if index not in true_indices])
-    num_false = sum(map(len, false_positives)) - 2 * len(matches(*false_positives))
-    return len(recalled[0] ^ recalled[1]) + num_false
 
 
 def _count_true(tallies: Sequence[Tally]) -> float:

@@ -41,7 +41,6 @@ from pipelines.labs.observations.independence import Cell
 from pipelines.labs.observations.totals import pair_totals
 from pipelines.labs.web_pages import TEMPLATES
 from pipelines.labs.web_pages.ethogram import Lane, Timeline
-from pipelines.labs.web_pages.previous_detector import compare_with_previous
 from pipelines.labs.web_pages.recording_timelines import film, shared_parts, when
 from pipelines.labs.web_pages.totals_section import render_totals
 from pipelines.labs.web_pages.track_stills import track_stills
@@ -110,7 +109,6 @@ def main(args: BuildRecordingPage) -> None:
             *on_answers(args.root, read_num_answers(args.tested)),
         ],
         "num_reviewed": len(reviewed),
-        "change": compare_with_previous(args.out, tested, units),
         "totals": render_totals(pair_totals(validation.pairs), units, "detected minus annotated"),
         "budgets": budgets(tested, classes),
         **shared_parts(

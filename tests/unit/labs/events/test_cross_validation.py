@@ -2,7 +2,6 @@
 
 from pathlib import Path
 
-import msgspec
 import numpy as np
 import pandas as pd
 import pytest
@@ -23,7 +22,6 @@ from pipelines.labs.observations.dataset_columns import (
     list_all_cells,
 )
 from pipelines.labs.observations.metrics import agreement
-from pipelines.labs.web_pages.previous_detector import compare_with_previous
 from pipelines.settings.datasets import CsvOptions
 from tests.searches import motion, searched, write_search
 from tests.unit.labs.observations.test_independence import count_in_training
@@ -71,14 +69,6 @@ def test_answers_are_trained_on_but_not_scored(tmp_path, marked, precision):
 
 def test_a_row_that_only_gives_a_group_is_not_evaluated():
     assert not evaluate(Recording("a", "mouse", (), ((0, 0),), answers=ANSWERS))
-
-
-def test_answers_alone_are_no_gain_over_the_previous_model(tmp_path):
-    for answers in ((), ANSWERS):
-        tested = evaluate(Recording("a", "a", (BOUT,), (), answers=answers))
-        change = compare_with_previous(tmp_path / "report.html", tested)
-
-    assert [gain.value for *_, gain in change.scores] == [0, 0]
 
 
 @pytest.mark.parametrize(("folds", "groups"), [("subject", "aabbcc"), ("group", "aaaacc")])
@@ -220,10 +210,3 @@ def test_marks_without_times_replace_no_events(tmp_path, monkeypatch, source, la
     Path("sessions.csv").write_text("video,start,treatment\na.avi,10:30,nothing\n")
 
     assert time_budget(".")["total"].sum() == 3
-
-
-def test_a_model_of_0_12_is_not_compared_with_itself(tmp_path):
-    (tested,) = evaluate(Recording("a", "a", (BOUT,), ()))
-    (tmp_path / ".report_tested.json").write_bytes(msgspec.json.encode([[tested[:-1]]]))
-
-    assert compare_with_previous(tmp_path / "report.html", [tested]) is None

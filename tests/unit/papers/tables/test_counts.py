@@ -16,12 +16,9 @@ from docs.scripts.simulate_coverage import (
 from pipelines import PipelineError, paired_gains
 from pipelines.features.evaluation.intervals import crossed_estimate, estimate_mean
 from pipelines.features.evaluation.metrics import Repeat, paired_difference, score_tests
-from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.observations.metrics import (
     Tally,
     agreement,
-    count_discordant,
-    estimate_f1_gains,
 )
 from pipelines.papers.tables.counts import (
     Count,
@@ -154,18 +151,6 @@ def test_a_mean_of_clusters_that_agree_keeps_the_noise_of_its_values():
     assert (high - low) / 2 >= stats.t.ppf(0.975, 5) * stats.sem(values)
     expected = stats.ttest_1samp(values, 0).confidence_interval()
     assert estimate_mean(values, [*"abcdef"])[1:] == pytest.approx(expected)
-
-
-def test_gained_and_lost_events_widen_a_gain_of_zero():
-    true = [Event(10 * index, 10 * index + 2, "rear") for index in range(20)]
-    shared_false, new_false = Event(300, 302, "rear"), Event(400, 402, "rear")
-    new, old = [*true[:16], shared_false], [*true[4:], shared_false]
-    tallies = [Tally(40, 34, 32, 20, 17, 16, 1, 0)] * 5
-
-    assert count_discordant(true, [*new, new_false], old) == 9
-    _, gain = estimate_f1_gains(tallies, tallies, 5 * count_discordant(true, new, old))
-
-    assert gain.high > 100 * 1.96 * math.sqrt(40) * (1 - 32 / 37 / 2) / 92.5
 
 
 def test_the_precision_of_few_detections_is_as_uncertain_as_they_are():

@@ -106,8 +106,8 @@ class CsvOptions(DatasetOptions, kw_only=True, tag_field="adapter", tag="csv"):
     recording: str = ""
     # Which folder in a clip's path names its class; 1 is the outermost. null means 1, but 2 for
     # paths like mouse1/groom/1.mp4 or monday/groom/1.mp4, where numbered or weekday folders hold
-    # the same subfolders; the outer folders are then recordings. Numbered folders without
-    # subfolders (day1/1.mp4, day2/1.mp4) count as classes only if you set this key.
+    # the same subfolders; the outer folders are then recordings. Folders that are named after
+    # recordings (day1/1.mp4, day2/1.mp4) count as classes only if you set this key.
     class_folder: Annotated[Annotated[int, Meta(ge=1, le=5)] | None, Former(None)] = None
     # Treat each annotated recording as fully annotated: all time without an event is background.
     # Otherwise, only the intervals labelled `nothing` count as fully annotated.

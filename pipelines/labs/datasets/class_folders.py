@@ -48,15 +48,20 @@ _DAYS = "|".join(filter(None, (*calendar.day_name, *calendar.day_abbr, *calendar
 _NUMBER = re.compile(
     rf"\d+|(?<=[a-z])[A-Z]$|(?<=[ _-])[A-Za-z]$|(?<![a-zA-Z])(?i:{_DAYS})(?![a-zA-Z])"
 )
-# Numbered folders, such as class1 and class2, are classes if a name has one of these words.
-_CLASS_WORDS = re.compile("class|label|action|category|behavior|behaviour|gesture", re.IGNORECASE)
-# Numbered folders are also classes if a single one of these patterns matches all their names. An
-# example of each pattern: step_1, turn_l, turn_90, 2pt.
-_CLASS_FORMS = (
-    r"(?i)(step|pose|exercise|grade|score|sign|letter|digit)[ _-]?(\d+|[a-z])",
-    r".*([ _-][lrLR]|[a-z][LR])",
-    r"(?i)(?!.*day)\D*(0|45|90|135|180|225|270|315|360)\D*",
-    rf"(?i)[2-9][ _-]?(?![nr]d|th|day|{'|'.join(calendar.month_abbr[1:])})[a-z]{{2,}}",
+# Numbered folders with one of these words are classes, whatever their subfolders are called.
+_CLASS_WORDS = re.compile("class|label|action|activity|category|behaviou?r|gesture", re.IGNORECASE)
+_RECORDING_WORDS = (
+    "day|night|week|month|date|session|sess?|trial|take|run|block|round|visit|experiment|exp|batch|"
+    "cohort|group|set|part|fold|split|recording|rec|video|vid|clip|scene|camera|cam|view|room|site|"
+    "cage|arena|tank|box|well|plate|pen|subject|subj?|participant|person|patient|actor|user|child|"
+    "player|animal|id|pair|mouse|rat|fly|fish|larva|worm|bird|dog|cat|cow|pig|horse|monkey"
+)
+# A recording such as cam2, mouseA or P01, a date, or a camera's folder such as 100CANON.
+_RECORDING = re.compile(
+    rf"(?<![a-z])({_RECORDING_WORDS})[ _#-]*(\d|[^lr]$)|^[dmps][ _-]?\d"
+    r"|\d{6}|\d\d[._-]\d\d|^\d{3}[a-z_]{5}$"
+    rf"|(?<![a-z])({_DAYS}|{'|'.join(calendar.month_abbr[1:])}|(?<=\d)(st|nd|rd|th|day))(?![a-z])",
+    re.IGNORECASE,
 )
 
 # Names of folders that usually contain the class folders rather than being classes.
@@ -237,9 +242,7 @@ def possible_classes(folders: Collection[str]) -> set[str]:
 
 def _may_be_class(folder: str) -> bool:
     """Return whether a name is neither generic nor that of a recording, such as day1."""
-    if _NUMBER.search(folder):
-        return _are_numbered_classes([folder])
-    return not is_generic_name(folder)
+    return not (is_generic_name(folder) or (_NUMBER.search(folder) and _RECORDING.search(folder)))
 
 
 def recordings_of(paths: Collection[str], options: CsvOptions) -> dict[str, str]:
@@ -360,18 +363,10 @@ def _is_series(names: Collection[str]) -> bool:
 def _are_recordings(names: Collection[str]) -> bool:
     """Return whether folder names enumerate recordings, such as days, rather than classes.
 
-    >>> [*map(_are_recordings, [("day1", "day2"), ("0", "1"), ("turn_l", "turn_r")])]
+    >>> [*map(_are_recordings, [("day1", "day2"), ("stage1", "stage2"), ("turn_l", "turn_r")])]
     [True, False, False]
     """
-    return _is_series(names) and not _are_numbered_classes(names)
-
-
-def _are_numbered_classes(names: Collection[str]) -> bool:
-    return (
-        "0" in map(class_key, names)
-        or any(map(_CLASS_WORDS.search, names))
-        or any(all(re.fullmatch(form, name) for name in names) for form in _CLASS_FORMS)
-    )
+    return _is_series(names) and all(map(_RECORDING.search, names))
 
 
 def _partitions(tops: Collection[str]) -> dict[str, str]:

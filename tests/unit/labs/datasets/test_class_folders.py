@@ -238,7 +238,11 @@ def test_the_error_for_a_folder_without_videos_names_its_files(tmp_path, name):
 
 @pytest.mark.parametrize(
     "names",
-    [s.split() for s in ("day1 day2", "monday friday", "s_1 s_2", "rat90 rat312", "5jan 6jan")],
+    [
+        *(s.split() for s in ("day1 day2", "monday friday", "s_1 s_2", "rat90 rat312")),
+        *(s.split() for s in ("5jan 6jan", "Session01 Session02", "cameraA cameraB")),
+        *(s.split() for s in ("2026-01-05 2026-01-06", "100CANON 101CANON", "wt_fly1 wt_fly2")),
+    ],
 )
 def test_a_series_of_folders_is_classes_only_by_the_setting(tmp_path, names):
     add(tmp_path, *(f"{name}/{n}.mp4" for name in names for n in range(3)))
@@ -260,11 +264,20 @@ def test_a_series_of_folders_is_classes_only_by_the_setting(tmp_path, names):
     [
         *(s.split() for s in ("class1 class2", "0 1", "step_1 step_2", "Score1 Score2")),
         *(s.split() for s in ("turn_l turn_r", "2pt 3pt", "turn_90 turn_180")),
+        *(s.split() for s in ("activity1 activity2", "stage1 stage2", "severity_0 severity_1")),
+        *(s.split() for s in ("type_a type_b", "c0 c1", "A001 A002", "1 2", "fly_l fly_r")),
     ],
 )
-def test_some_numbered_folders_are_classes(tmp_path, names):
+def test_other_numbered_folders_are_classes(tmp_path, names):
     add(tmp_path, *(f"{name}/{n}.mp4" for name in names for n in range(3)))
     assert {label for label, _ in classes(tmp_path)[0]} == {*names}
+
+
+@pytest.mark.parametrize("word", ["activity", "stage"])
+def test_numbered_classes_may_have_folders_of_persons(tmp_path, word):
+    add(tmp_path, *(f"{word}{n % 2 + 1}/person{n // 2}/1.mp4" for n in range(8)))
+
+    assert {label for label, _ in classes(tmp_path)[0]} == {f"{word}1", f"{word}2"}
 
 
 @pytest.mark.parametrize("moved", ["*/*.mp4", "*/[01].mp4"])

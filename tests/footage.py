@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import av
 import cv2
 import numpy as np
 
@@ -46,3 +47,59 @@ def segments(video, seconds):
         replace(video, video_id=key, num_frames=length, duration_seconds=length / video.fps)
         for key, length in lengths.items()
     ]
+
+
+def trial(seed, length_px, action, stimulus="", noise=0.0, num_frames=30):
+    """Return grey frames of 320 x 240 px, at 15 fps, of a small animal in a round arena.
+
+    `action` is still, turn or walk. The `stimulus`, a screen or a lamp, lights up after 0.5 s.
+    """
+    random = np.random.default_rng(seed)
+    arena = cv2.circle(np.full((240, 320), 70, "u1"), (160, 120), 105, 180, -1, cv2.LINE_AA)
+    position, angle = np.array([160, 120]) + random.uniform(-50, 50, 2), random.uniform(0, 6.28)
+    frames = []
+    for number in range(num_frames):
+        frame = arena.copy()
+        if stimulus and number >= 8:
+            frame[{"screen": np.s_[:, :40], "lamp": np.s_[60:80, 10:30]}[stimulus]] = 220
+        position += (action == "walk") * 1.5 * np.array([np.cos(angle), np.sin(angle)])
+        angle += (action == "turn") * 0.35
+        body = tuple(position), (length_px, 0.4 * length_px), np.degrees(angle)
+        if length_px:
+            cv2.ellipse(frame, body, 40, -1, cv2.LINE_AA)
+        if noise:
+            frame = np.clip(frame + noise * random.standard_normal(frame.shape, "f4"), 0, 255)
+        frames.append(frame.astype("u1"))
+    return frames
+
+
+def write_h264(path, frames, fps=15, crf=20):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with av.open(str(path), "w") as file:
+        stream = file.add_stream("libx264", fps, options={"preset": "ultrafast", "crf": str(crf)})
+        stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = *frames[0].shape, "yuv420p"
+        for frame in frames:
+            file.mux(stream.encode(av.VideoFrame.from_ndarray(frame.copy(), format="gray")))
+        file.mux(stream.encode())
+    return path
+
+
+# The size, frame rate and CRF of a trial's copy, and whether it is mirrored.
+CONVERSIONS = {
+    "encoded": ((320, 240), 15, 28, False),
+    "halved": ((160, 120), 15, 23, False),
+    "resampled": ((240, 180), 10, 26, False),
+    "enlarged": ((480, 360), 25, 23, False),
+    "mirrored": ((320, 240), 15, 23, True),
+}
+
+
+def write_copy(path, original, conversion):
+    size, fps, crf, is_mirrored = CONVERSIONS[conversion]
+    with av.open(str(original)) as file:
+        frames = [frame.to_ndarray(format="gray") for frame in file.decode(video=0)]
+    indices = np.arange(0, len(frames) - 0.01, 15 / fps).astype(int)
+    frames = [cv2.resize(frames[index], size, interpolation=cv2.INTER_AREA) for index in indices]
+    return write_h264(
+        path, [frame[:, ::-1] if is_mirrored else frame for frame in frames], fps, crf
+    )

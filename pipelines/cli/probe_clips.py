@@ -4,7 +4,6 @@ import logging
 import tempfile
 from collections import defaultdict
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
@@ -18,13 +17,14 @@ from pipelines.labs.datasets.clip_labels import read_clip_labels
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.runner.datasets import catalog
 from pipelines.settings.datasets import CsvOptions
-from pipelines.video.datasets.held_out_videos import seen_clips
+from pipelines.video.datasets.held_out_videos import shown_clips
 from pipelines.video.datasets.listing import Listing
 from pipelines.video.datasets.manifest import LABELLED_ROLES, ProbedVideo, Video
 from pipelines.video.datasets.pretraining_videos import PretrainingVideo
+from pipelines.video.footage_search import Videos
 from pipelines.video.probe_videos import part_of, probe_file
 from pipelines.video.probed_files import ProbedFile
-from pipelines.video.thumbnails import CLIP_FPS, SEARCHED_FPS, Thumbnails, decode_thumbnails
+from pipelines.video.thumbnails import SEARCHED_FPS, Thumbnails, cached_thumbnails
 
 DATASET = "evaluated"  # Dataset name in video ids and cache paths.
 # Above this many pretraining videos, match only by checksum and name: decoding would take days.
@@ -94,19 +94,16 @@ def _find_seen(
         by_root[Path(video.root)].append(video)
     seen, unsearchable = set[str](), unsearchable_files(videos)
 
-    def read(root: Path, fps: float, video: ProbedFile) -> Thumbnails | None:
-        if root / video.path not in unsearchable:
-            with suppress(UnreadableVideoError):  # Pretraining can't have used an unreadable video.
-                return decode_thumbnails(root, video, fps)
-        return None
+    def read(video: ProbedFile, root: Path) -> Thumbnails | None:
+        is_searchable = root / video.path not in unsearchable
+        return cached_thumbnails(root, video, SEARCHED_FPS) if is_searchable else None
 
     if videos:
         log.info("Searching the %d pretraining videos and segments for the clips", len(videos))
-    read_clip = partial(read, Path(options.root), CLIP_FPS)
     for root, same_root in by_root.items():
-        read_video = partial(read, root, SEARCHED_FPS)
-        new = [clip for clip in clips if clip.video_id not in seen]
-        seen |= seen_clips(same_root, read_video, new, read_clip, options.recording)
+        searched = Videos(root, same_root, partial(read, root=root))
+        shown = shown_clips(searched, Videos(Path(options.root), clips), clips, options.recording)
+        seen.update(*shown.values())
     return seen
 
 

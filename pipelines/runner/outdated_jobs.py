@@ -1,6 +1,6 @@
 """Jobs that must run again although Snakemake sees no change: forced ones, and wrong results."""
 
-from collections.abc import Container, Mapping
+from collections.abc import Container
 from pathlib import Path
 
 from pipelines.io.atomic import write_text
@@ -21,12 +21,6 @@ RENEWALS = REQUESTS.with_name("renewals")
 
 def _renewal_path(output: str) -> Path:
     return RENEWALS / request_path(output).name
-
-
-def _has_test_footage(settings: Settings, stamp: Mapping[str, str]) -> bool:
-    from pipelines.labs.classifiers.unlabelled_clips import used_test_footage  # slow to load
-
-    return used_test_footage(settings, stamp)
 
 
 class OutdatedJobs:
@@ -58,7 +52,13 @@ class OutdatedJobs:
 
     def _explain(self, name: str, job: Snakemake) -> str:
         planned = self._rules.job(job.rule, frozenset(job.wildcards.items()))
-        outputs, checks = [*map(Path, job.output)], (_has_test_footage, is_probe_outdated)
+
+        def is_screened_wrongly(run: Settings) -> bool:
+            from pipelines.runner.outdated_screening import is_screening_outdated  # slow to load
+
+            return is_screening_outdated(name, dict(job.input.items()), run)
+
+        outputs, checks = [*map(Path, job.output)], (is_screened_wrongly, is_probe_outdated)
         finished = FinishedJob(outputs, lambda: planned.stage.settings, *checks)
         return explain_wrong_result(name, finished)
 

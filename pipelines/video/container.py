@@ -65,6 +65,11 @@ class VideoContainer(Demuxer):
             digest.update(block)
         return with_clock(digest.hexdigest(), clock_key)
 
+    @property
+    def encoding(self) -> tuple[object, ...]:
+        """The codec and its parameters, which the files of one camera or encoder share."""
+        return self._stream.name, self._stream.cctx.extradata, self.height, self.width
+
     def displayed_size(self) -> tuple[int, int]:
         rotation = Orientation()
         if not self._is_avi:  # AVI has no rotation metadata.

@@ -1,27 +1,26 @@
-"""Find clips within other videos, whatever their size, frame rate and compression.
+"""Propose where clips may occur in a video, from thumbnails. `footage_search` decides.
 
 Footage is compared by its changes: its thumbnails minus their temporal mean. A fixed camera's
 background cancels, so other footage of that camera doesn't match.
 
-1. Each window of a video is matched to the nearest window of any clip, by coarse descriptors.
+1. Each window of a video is matched to the nearest windows of the clips, by coarse descriptors.
 2. That alignment is verified by normalised cross-correlation of the frames around it.
-3. Distinct clips can match each other if a shared stimulus or a fade dominates their changes. For
-   such a clip, a video must match more closely than those other clips do.
 
 A video is also compared as a whole. That finds the copies that are shorter than a window, play at
 another speed, or are cropped or padded to another aspect ratio. A still clip has only its
-background, so it is found only as a whole video of the same duration.
+background, so it is found only as a whole video of the same length.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
-from functools import cache
-from itertools import chain, repeat
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cache, partial
+from itertools import repeat
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from pipelines.io.arrays import IntArray
-from pipelines.video.thumbnails import SIDE_PX, Floats, Thumbnails, joined
+from pipelines.video.thumbnails import SIDE_PX, Floats, Thumbnails
 
 MIN_CLIP_SECONDS = 0.7  # Shorter clips have too few frames to be matched within a recording.
 # Range of clip durations -> (window length, stride in the searched video), all in seconds.
@@ -38,7 +37,10 @@ MIN_SIMILARITY = 0.65
 SCENE_STEP, MIN_SCENE_CORRELATION = 5, 0.9
 BLOCK_SIZE = 256  # rows of the similarity matrix in memory
 
-NUM_WHOLE_CANDIDATES, MAX_SPEED = 3, 3.0
+# Clips tie if their similarities differ by less than `TIE_MARGIN`, as when all show one stimulus.
+NUM_CANDIDATES, TIE_MARGIN = 3, 0.1
+
+MAX_SPEED = 3.0
 # Vertical and horizontal zooms between the aspect ratios 1:1, 4:3 and 16:9; below 1 is padding.
 _FACTORS = (9 / 16, 3 / 4, 4 / 3, 16 / 9)
 ZOOMS = ((1.0, 1.0), *((1.0, zoom) for zoom in _FACTORS), *((zoom, 1.0) for zoom in _FACTORS))
@@ -54,105 +56,96 @@ MIN_BACKGROUND_CORRELATION = 0.98
 MIN_CORRELATION, MIN_FAINT_CORRELATION, FAINT_CHANGE = 0.9, 0.8, 2.5
 # A stricter minimum for two labelled clips: distinct baseball pitches can correlate at 0.96.
 MIN_COPY_CORRELATION = 0.985
-MAX_LOCAL_ERROR = 6.0  # Limit of `_local_error`, in grey levels.
 # Minimum correlation of frame differences, needed because any two slow drifts correlate well.
 MIN_STEP_CORRELATION = 0.4
 MIN_CHANGE = 0.25  # RMS in grey levels. Smaller changes may be compression artefacts.
 MIN_CHANGING_VALUES = 20  # Pixels times frames. Fewer values could correlate by chance.
 # Changes only in a few pixels of the top or bottom rows are a burnt-in clock, and no evidence.
 TIMESTAMP_ROWS, TIMESTAMP_PIXELS, TIMESTAMP_SHARE = 3, 6, 0.75
-MIN_OVERLAP_SECONDS = 0.05  # A shorter overlap of a clip and a video may be an alignment error.
 # In grey levels: a clip is still if the RMS of its changes is below `STILL_CHANGE`.
 # `MAX_BACKGROUND_ERROR` and `MAX_CHANGE_ERROR` limit the per-pixel error of a still clip's copy, in
 # the mean frame and in the changes.
 STILL_CHANGE, MAX_BACKGROUND_ERROR, MAX_CHANGE_ERROR = 1.0, 13.0, 4.0
 
 
-class _Match(NamedTuple):
-    start: float  # The time in the video at which the clip starts, in seconds.
-    # The largest difference of any pixel, in grey levels. A logo, a blur or another animal raises
-    # it.
-    local_error: float
+class Match(NamedTuple):
+    """A proposal that a video shows a clip, or a part of it."""
 
-    @property
-    def differs_locally(self) -> bool:
-        return self.local_error > MAX_LOCAL_ERROR
+    clip_index: int
+    start: float  # The time in the video at which the clip starts, in seconds.
+    centre: float  # The time in the video around which the thumbnails were compared.
+    is_whole: bool = True  # The video shows nothing else.
+    speed: float = 1.0  # Seconds of the clip per second of the video.
+    zoom: tuple[float, float] = ZOOMS[0]
+    is_tied: bool = False  # Many clips match about as well.
+
+
+# Given one match and the indices of the clips that tie with its clip, return the likeliest few.
+BreakTie = Callable[[Match, IntArray], Sequence[int]]
 
 
 class ClipIndex:
     """One or more clips to search for."""
 
-    def __init__(self, clips: Sequence[Thumbnails]) -> None:
-        self._clips = clips
-        self._durations = np.array([clip.duration for clip in clips])
+    def __init__(self, clips: Sequence[Thumbnails], only_copies: bool = False) -> None:
+        self._clips, self._only_copies = clips, only_copies
+        self.durations = np.array([clip.duration for clip in clips])
         self._windows = [
             _WindowIndex(members, seconds, stride)
-            for (least, most), (seconds, stride) in WINDOWS.items()
+            for (least, most), (seconds, stride) in ({} if only_copies else WINDOWS).items()
             if (members := {n: c for n, c in enumerate(clips) if least <= c.duration < most})
         ]
-        self._stills = [n for n, clip in enumerate(clips) if is_still(clip)]
-        self._wholes = np.stack([_describe_whole(clip, ZOOMS) for clip in clips])
-        self._tolerance = cache(self._estimate_tolerance)
+        self._backgrounds = np.stack([_centred(clip.pixels).mean(axis=0) for clip in clips])
+        zooms = ZOOMS[:1] if only_copies else ZOOMS
+        self._wholes = np.stack([_describe_whole(clip, zooms) for clip in clips])
 
-    def shown_by(self, segments: Sequence[Thumbnails]) -> list[set[int]]:
-        """Return the indices of the clips that each of a recording's consecutive segments shows."""
-        video, bounds = joined(segments)
-        if (original := self._original_of(video)) is not None:
-            return [{original} for _ in segments]
-        shown = [set[int]() for _ in segments]
-        for index, match in self._window_matches(video):
-            if not self._is_conclusive(index, match):
-                continue
-            end = match.start + self._durations[index]
-            overlaps = np.minimum(end, bounds[1:]) - np.maximum(match.start, bounds[:-1])
-            for segment_index in np.flatnonzero(overlaps > MIN_OVERLAP_SECONDS):
-                shown[segment_index].add(index)
-        return shown
+    def propose(
+        self, video: Thumbnails, is_as_long: NDArray[np.bool], break_tie: BreakTie
+    ) -> Iterator[Match]:
+        """Yield the matches of the whole video first. `is_as_long` has a value for each clip."""
+        speeds = self.durations / video.duration
+        is_possible = (speeds < MAX_SPEED) & (speeds > 1 / MAX_SPEED) & (not self._only_copies)
+        by_zoom = np.tensordot(self._wholes, _describe_whole(video, ZOOMS[:1])[0], 1)
+        least = MIN_COPY_CORRELATION if self._only_copies else MIN_CORRELATION
 
-    def _original_of(self, video: Thumbnails) -> int | None:
-        for index, match in self._whole_matches(video):
-            if self._is_conclusive(index, match):
-                return index
-        stills = (n for n in self._stills if self._is_as_long(n, video))
-        return next((n for n in stills if _looks_identical(video, self._clips[n])), None)
-
-    def _is_as_long(self, index: int, video: Thumbnails) -> bool:
-        return bool(abs(self._durations[index] - video.duration) < DURATION_TOLERANCE_SECONDS)
-
-    def _is_conclusive(self, index: int, match: _Match) -> bool:
-        return not match.differs_locally or match.local_error < self._tolerance(index)
-
-    def _estimate_tolerance(self, index: int) -> float:
-        """Return the largest local error at which a video counts as a copy of clip `index`.
-
-        It is half the median error of the other clips that match this clip but differ locally, or
-        infinite if there are none.
-        """
-        clip = self._clips[index]
-        matches = chain(self._whole_matches(clip, index), self._window_matches(clip, index))
-        errors = [match.local_error for _, match in matches if match.differs_locally]
-        return float(np.median(errors)) / 2 if errors else np.inf
-
-    def _window_matches(self, video: Thumbnails, skipped: int = -1) -> Iterator[tuple[int, _Match]]:
-        return chain(*(windows.matches(video, skipped) for windows in self._windows))
-
-    def _whole_matches(self, video: Thumbnails, skipped: int = -1) -> Iterator[tuple[int, _Match]]:
-        speeds = self._durations / video.duration
-        is_possible = (speeds < MAX_SPEED) & (speeds > 1 / MAX_SPEED)
-        is_possible &= np.arange(len(speeds)) != skipped
-        if not is_possible.any():
-            return
-        similarities = np.tensordot(self._wholes, _describe_whole(video, ZOOMS[:1])[0], 1)
-        best = similarities.max(axis=1) * is_possible
-        for index in np.argsort(-best)[:NUM_WHOLE_CANDIDATES].tolist():
-            if best[index] < MIN_SIMILARITY:
-                break
-            clip, zoom = self._clips[index], ZOOMS[similarities[index].argmax()]
+        def whole_matches(index: int, may_zoom: bool = True) -> Iterator[Match]:
+            clip, zoom = self._clips[index], ZOOMS[by_zoom[index].argmax() if may_zoom else 0]
             clip = clip._replace(pixels=clip.pixels.astype(np.float32) @ _resampling(SIDE_PX, zoom))
-            is_as_long = self._is_as_long(index, video)
-            for speed in (1.0, speeds[index]) if is_as_long else (speeds[index],):
-                if match := _verify(video.pixels, speed * video.seconds, clip):
-                    yield index, match
+            may_be_unchanged = abs(clip.duration - video.duration) < DURATION_TOLERANCE_SECONDS
+            for speed in (1.0, speeds[index]) if may_be_unchanged else (speeds[index],):
+                if (start := _verify(video.pixels, speed * video.seconds, clip, least)) is not None:
+                    yield Match(index, start / speed, video.duration / 2, True, speed, zoom)
+
+        def still_matches(index: int) -> Iterator[Match]:
+            if is_still(clip := self._clips[index]) and _looks_identical(video, clip):
+                return iter([Match(index, 0, video.duration / 2)])
+            return whole_matches(index, may_zoom=False)
+
+        similarities = by_zoom.max(axis=1) * (is_possible | is_as_long)
+        yield from _verify_best(similarities, whole_matches, break_tie, NUM_CANDIDATES)
+        # Still clips, and periodic motion, have no changes between the bins of a descriptor.
+        errors = abs(self._backgrounds[is_as_long] - _centred(video.pixels).mean(axis=0))
+        similarities = np.zeros(len(speeds))  # Scaled so that all similar backgrounds tie.
+        similarities[is_as_long] = 1 - TIE_MARGIN * errors.max(axis=1) / MAX_BACKGROUND_ERROR
+        yield from _verify_best(similarities, still_matches, break_tie, NUM_CANDIDATES)
+        for windows in self._windows:
+            yield from windows.matches(video, break_tie)
+
+
+def _verify_best(
+    similarities: Floats, verify: Callable[[int], Iterator[Match]], break_tie: BreakTie, least: int
+) -> Iterator[Match]:
+    """Yield the matches of the most similar clips: at least `least` are tried, and any ties."""
+    order = np.argsort(-similarities, kind="stable")[: (similarities > MIN_SIMILARITY).sum()]
+    ties = order[similarities[order] > similarities.max() - TIE_MARGIN]
+    best = order[: min(max(least, len(ties)), NUM_CANDIDATES)].tolist()
+    verified = [matches for index in best if (matches := [*verify(index)])]
+    if len(ties) <= NUM_CANDIDATES:
+        is_tied = len(verified) == NUM_CANDIDATES
+        yield from (match._replace(is_tied=is_tied) for matches in verified for match in matches)
+    elif verified:
+        for index in break_tie(verified[0][0], ties):
+            yield from (match._replace(is_tied=True) for match in verify(index))
 
 
 class _WindowIndex:
@@ -170,44 +163,42 @@ class _WindowIndex:
         self._scenes = self._windows[is_sampled, : COARSE_PX**2]
         self._scene_owners = self._owners[is_sampled]
 
-    def matches(self, video: Thumbnails, skipped: int) -> Iterator[tuple[int, _Match]]:
-        """Yield the clips that a video shows at least in part, except clip number `skipped`."""
-        verified_index, verified_offset = -1, 0.0
-        for start, row in self._nearest_windows(video, skipped):
-            index = int(self._owners[row])
-            clip, offset = self._clips[index], start - self._starts[row]
-            # Skip a clip only at the time offset that was just verified, since a periodic action
-            # may match at several offsets.
-            if index == verified_index and abs(offset - verified_offset) <= MAX_SHIFT_SECONDS:
-                continue
-            # Compare only the video frames that stay inside the clip at every time shift that is
-            # tried.
-            inside = offset + MAX_SHIFT_SECONDS, offset + clip.duration - MAX_SHIFT_SECONDS
-            around = start + (self._seconds + np.array([-1, 1]) * VERIFIED_SECONDS) / 2
-            frames = slice(*np.searchsorted(video.seconds, np.clip(around, *inside)))
-            if match := _verify(video.pixels[frames], video.seconds[frames] - offset, clip):
-                if not match.differs_locally:
-                    verified_index, verified_offset = index, offset + match.start
-                yield index, match._replace(start=offset + match.start)
-
-    def _nearest_windows(self, video: Thumbnails, skipped: int) -> Iterator[tuple[float, int]]:
-        """Yield the start of each matching video window, and the row of its nearest clip window."""
+    def matches(self, video: Thumbnails, break_tie: BreakTie) -> Iterator[Match]:
+        """Yield the matches of each window of a video."""
         starts = _window_starts(video, self._seconds, self._stride)
         for first in range(0, len(starts), BLOCK_SIZE):
             block = starts[first : first + BLOCK_SIZE]
             windows = _describe_windows(video, block, self._seconds)
             rows = self._rows_in_scenes_of(windows)
-            if not len(rows):
-                continue
-            # If most rows are candidates, compare with all rows: selecting would copy a large
-            # array.
-            is_most = len(rows) > len(self._windows) / 2
-            similarities = windows @ (self._windows if is_most else self._windows[rows]).T
-            similarities[:, (self._owners if is_most else self._owners[rows]) == skipped] = 0
-            nearest = similarities.argmax(axis=1)
-            is_similar = similarities[np.arange(len(block)), nearest] > MIN_SIMILARITY
-            nearest = nearest if is_most else rows[nearest]
-            yield from zip(block[is_similar].tolist(), nearest[is_similar].tolist(), strict=True)
+            # If most rows are candidates, compare with all: selecting would copy a large array.
+            selection = slice(None) if len(rows) > len(self._windows) / 2 else rows
+            owners, clip_starts = self._owners[selection], self._starts[selection]
+            for start, by_row in zip(block, windows @ self._windows[selection].T, strict=True):
+                if (is_similar := by_row > MIN_SIMILARITY).any():
+                    by_clip = np.zeros(max(self._clips) + 1)
+                    np.maximum.at(by_clip, owners[is_similar], by_row[is_similar])
+                    verify = partial(self._match, video, start, by_row, owners, clip_starts)
+                    yield from _verify_best(by_clip, verify, break_tie, 1)
+
+    def _match(
+        self,
+        video: Thumbnails,
+        start: float,
+        similarities: Floats,
+        owners: IntArray,
+        clip_starts: Floats,
+        index: int,
+    ) -> Iterator[Match]:
+        """Verify the video's window at `start` against the most similar window of one clip."""
+        clip, centre = self._clips[index], start + self._seconds / 2
+        offset = start - clip_starts[np.argmax(similarities * (owners == index))]
+        # Compare only the video frames that stay inside the clip at every time shift that is tried.
+        inside = offset + MAX_SHIFT_SECONDS, offset + clip.duration - MAX_SHIFT_SECONDS
+        around = centre + np.array([-1, 1]) * VERIFIED_SECONDS / 2
+        frames = slice(*np.searchsorted(video.seconds, np.clip(around, *inside)))
+        shift = _verify(video.pixels[frames], video.seconds[frames] - offset, clip, MIN_CORRELATION)
+        if shift is not None:
+            yield Match(index, offset + shift, centre, is_whole=False)
 
     def _rows_in_scenes_of(self, windows: Floats) -> IntArray:
         """Return the index rows of all clips whose background resembles one of the `windows`."""
@@ -217,23 +208,6 @@ class _WindowIndex:
             True
         )
         return np.flatnonzero(has_scene[self._owners])
-
-
-def whole_copies(clips: Sequence[Thumbnails]) -> Iterator[tuple[int, int]]:
-    """Yield the indices of pairs of clips that are the same footage from start to end."""
-    durations = np.array([clip.duration for clip in clips])
-    wholes = np.array([_describe_whole(clip, ZOOMS[:1])[0] for clip in clips])
-    for index, clip in enumerate(clips):
-        is_as_long = abs(durations[:index] - clip.duration) < DURATION_TOLERANCE_SECONDS
-        similarities = wholes[:index] @ wholes[index] * is_as_long
-        for other in np.argsort(-similarities)[:NUM_WHOLE_CANDIDATES].tolist():
-            if similarities[other] < MIN_SIMILARITY:
-                break
-            # Each frame of the clip with fewer frames has a counterpart in the other clip.
-            sparse, dense = sorted((clip, clips[other]), key=lambda one: len(one.seconds))
-            match = _verify(sparse.pixels, sparse.seconds, dense, MIN_COPY_CORRELATION)
-            if match and not match.differs_locally:
-                yield other, index
 
 
 def _window_starts(video: Thumbnails, seconds: float, stride: float) -> Floats:
@@ -275,9 +249,9 @@ def _descriptors(bins: Floats) -> Floats:
 
 
 def _verify(
-    pixels: Floats, seconds: Floats, clip: Thumbnails, min_correlation: float = 0.0
-) -> _Match | None:
-    """Verify that frames match a clip near the given clip times; return None if they don't."""
+    pixels: Floats, seconds: Floats, clip: Thumbnails, min_correlation: float
+) -> float | None:
+    """Return by how many seconds frames lag behind a clip at these times; None if they differ."""
     if len(seconds) < MIN_FRAMES:
         return None
     ours = _centred(pixels)
@@ -291,13 +265,13 @@ def _verify(
     # motion. So match each frame to the best of the neighbouring shifts.
     near = shifted[max(0, best - 1) : best + 2]
     theirs = near[np.square(near - ours).sum(axis=-1).argmin(axis=0), np.arange(len(ours))]
-    least = MIN_FAINT_CORRELATION if changes.std() < FAINT_CHANGE else MIN_CORRELATION
+    least = MIN_FAINT_CORRELATION if changes.std() < FAINT_CHANGE else min_correlation
     is_same = (
-        _unit(_changes(theirs).ravel()) @ _unit(changes.ravel()) >= max(least, min_correlation)
+        _unit(_changes(theirs).ravel()) @ _unit(changes.ravel()) >= least
         and _have_same_background(ours, theirs)
         and _steps(ours) @ _steps(theirs) >= MIN_STEP_CORRELATION
     )
-    return _Match(-float(SHIFTS[best]), _local_error(ours, theirs)) if is_same else None
+    return -float(SHIFTS[best]) if is_same else None
 
 
 def _nearest_frames(clip: Thumbnails, seconds: Floats) -> IntArray:
@@ -308,19 +282,15 @@ def _have_same_background(ours: Floats, theirs: Floats) -> bool:
     return bool(_unit(ours.mean(axis=0)) @ _unit(theirs.mean(axis=0)) >= MIN_BACKGROUND_CORRELATION)
 
 
-def _local_error(ours: Floats, theirs: Floats) -> float:
-    """Return the largest RMS difference of any pixel, discounted by its variation over time."""
-    # Re-encoding may change the range of grey levels.
-    theirs = theirs * (ours.std() / theirs.std())
-    background = _unit(ours.mean(axis=0))  # Project out fades, which only scale the mean frame.
-    ours, theirs = (frames - np.outer(frames @ background, background) for frames in (ours, theirs))
-    errors = np.sqrt(np.square(ours - theirs).mean(axis=0))
-    explained = np.minimum(ours.std(axis=0), theirs.std(axis=0)) / 2
-    return float((errors - explained).max())
-
-
 def is_still(video: Thumbnails) -> bool:
-    return bool(_changes(_centred(video.pixels)).std() < STILL_CHANGE)
+    changes = _changes(_centred(video.pixels))
+    return bool(changes.std() < STILL_CHANGE or not _is_distinctive(changes))
+
+
+def has_complex_motion(video: Thumbnails) -> bool:
+    """Return whether the changes exceed one principal component, which a light or fade is."""
+    strengths = np.linalg.svd(_changes(_centred(video.pixels)), compute_uv=False)
+    return bool(np.square(strengths[1:]).sum() > STILL_CHANGE**2 * video.pixels.size)
 
 
 def _looks_identical(video: Thumbnails, clip: Thumbnails) -> bool:

@@ -1,6 +1,8 @@
-"""Tiny greyscale frames, by which `shared_footage` recognises a video."""
+"""Tiny greyscale frames, by which `shared_footage` proposes matches, and their cache."""
 
 from collections.abc import Sequence
+from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
@@ -9,11 +11,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pipelines.io.arrays import GrayArray
-from pipelines.io.features_store import VideoFeatures
+from pipelines.io.errors import PipelineError, UnreadableVideoError
+from pipelines.io.features_store import CACHES, VideoFeatures, cached_arrays
+from pipelines.io.provenance import results_version
 from pipelines.video.decoding import VideoReader, grey
 from pipelines.video.frame_store import FrameStore
 from pipelines.video.probed_files import ProbedFile
 from pipelines.video.segment_reader import SegmentReader, open_probed
+from pipelines.video.segments import frames_of
 
 SIDE_PX, READ_PX = 16, 48
 # Clips are sampled densely, so that each frame of a sparsely sampled video has a counterpart.
@@ -29,6 +34,7 @@ class Thumbnails(NamedTuple):
     seconds: Floats  # Frame times (T,), ascending from 0.
     pixels: Floats  # (T, SIDE_PX ** 2), from 0 to 255; the aspect ratio is ignored.
     duration: float  # Seconds until the last frame ends.
+    mean_frame: Floats | None = None  # (READ_PX, READ_PX); the rules don't store it.
 
     @classmethod
     def of_features(cls, rows: VideoFeatures, fps: float) -> Thumbnails:
@@ -47,10 +53,30 @@ def decode_thumbnails(root: Path, video: ProbedFile, fps: float) -> Thumbnails:
         return read_thumbnails(reader)
 
 
+def cached_thumbnails(
+    root: Path, video: ProbedFile, fps: float, is_cached: bool = True
+) -> Thumbnails | None:
+    """Return `decode_thumbnails`, cached by content in scratch/; None if the video is damaged."""
+    folder = CACHES["extract_thumbnails"] / results_version("extract_thumbnails")
+    frames = frames_of(video.video_id)
+    name = f"{video.checksum}-{frames.start}-{frames.stop}-{video.fps:g}-{fps:g}.npz"
+    decode = cache(lambda: decode_thumbnails(root, video, fps)._asdict())
+    with suppress(UnreadableVideoError):
+        with suppress(OSError, PipelineError):  # Planning also works in a read-only folder.
+            arrays = cached_arrays(folder / name, decode) if is_cached else decode()
+            return Thumbnails._make(np.asarray(arrays[field])[()] for field in Thumbnails._fields)
+        return Thumbnails(**decode())
+    return None
+
+
 def read_thumbnails(reader: VideoReader | SegmentReader) -> Thumbnails:
-    frames = [(seconds, _shrunk(grey(pixels))) for seconds, pixels in reader.timed()]
-    seconds, pixels = map(np.array, zip(*frames, strict=True))
-    return Thumbnails(seconds, pixels, seconds[-1] + 1 / reader.fps)
+    seconds, pixels, total = [], [], np.zeros((READ_PX, READ_PX))
+    for frame in reader.timed():
+        total += (luma := grey(frame.pixels))
+        seconds.append(frame.seconds)
+        pixels.append(_shrunk(luma))
+    mean_frame = (total / len(seconds)).astype(np.float16)
+    return Thumbnails(np.array(seconds), np.array(pixels), seconds[-1] + 1 / reader.fps, mean_frame)
 
 
 def stored_thumbnails(store: FrameStore, video: ProbedFile) -> Thumbnails | None:
@@ -75,7 +101,12 @@ def joined(segments: Sequence[Thumbnails]) -> tuple[Thumbnails, Floats]:
     bounds = np.cumsum([0.0, *(segment.duration for segment in segments)])
     seconds = [segment.seconds + start for segment, start in zip(segments, bounds, strict=False)]
     pixels = np.vstack([segment.pixels for segment in segments])
-    return Thumbnails(np.concatenate(seconds), pixels, bounds[-1]), bounds
+    mean_frame = segments[0].mean_frame if len(segments) == 1 else None
+    return Thumbnails(np.concatenate(seconds), pixels, bounds[-1], mean_frame), bounds
+
+
+def mirrored(pixels: Floats) -> Floats:
+    return pixels.reshape(-1, SIDE_PX)[:, ::-1].reshape(pixels.shape)
 
 
 def _shrunk(frame: GrayArray) -> Floats:

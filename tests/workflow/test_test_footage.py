@@ -1,11 +1,14 @@
 """The user's unlabelled videos are screened for test footage, in every way to name them."""
 
+import json
 import shutil
 
 import pandas as pd
 import pytest
 
-from pipelines.video.datasets.select_source import read_source
+from pipelines.io.parquet import read_stamp
+from pipelines.video.datasets.manifest import WITHHELD, read_manifest, write_manifest
+from pipelines.video.datasets.select_source import read_source, write_source
 from tests.footage import converted, footage, write
 
 pytestmark = pytest.mark.slow
@@ -62,3 +65,29 @@ def test_unlabelled_rows_of_the_table_are_screened(project):
     work.make(screened)
 
     assert {key.rpartition("/")[2] for key in read_source(work.folder / screened)} == {*"2345d"}
+
+
+@pytest.mark.parametrize("was_wrong", [False, True])
+@pytest.mark.parametrize(
+    "path",
+    [
+        "results/data/sources/pool.all.parquet",
+        "results/data/mine/splits/split1.parquet",
+        "results/data/mine/manifest.parquet",
+    ],
+)
+def test_a_selection_of_an_earlier_release_is_outdated_only_if_it_differs(project, path, was_wrong):
+    work = project(["pool"])
+    work.make(path)
+    stored = work.folder / path
+    stamp = read_stamp(stored) | {"versions": json.dumps({"motion-pipelines": "0.16.0"})}
+    if "sources" in path:
+        write_source(stored, read_source(stored) | ({"pool/b": None} if was_wrong else {}), stamp)
+    else:
+        videos = read_manifest(stored)
+        videos[-1].roles = {**videos[-1].roles, "split1": WITHHELD if was_wrong else "train"}
+        write_manifest(stored, videos, stamp)
+
+    assert bool(work.counts(path)) == was_wrong
+    work.make(path)
+    assert not work.counts(path)

@@ -6,7 +6,7 @@ affects all results of a command, raise that command's `RESULTS_VERSION` instead
 
 import json
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -22,8 +22,8 @@ class FinishedJob(NamedTuple):
     # Returns the job's current settings. Not available for model exports, whose settings are known
     # only after a Snakemake checkpoint.
     plan_settings: Callable[[], Settings]
-    # Given a classifier's settings and provenance stamp: do its unlabelled clips show test footage?
-    has_test_footage: Callable[[Settings, Mapping[str, str]], bool] = lambda settings, stamp: False
+    # Given a run's `settings` and `out`: would it now leave out other videos as test footage?
+    is_screened_wrongly: Callable[[Settings], bool] = lambda run: False
     # Given the video folder and the outputs of `probe_videos`: is their video metadata outdated?
     is_probe_outdated: Callable[[Path, Path, Path], bool] = lambda root, probed, problems: False
 
@@ -60,24 +60,33 @@ def _is_unscreened_source(job: FinishedJob) -> bool:
     return not is_screened and any(part.get("tested") for part in job.plan_settings()["parts"])
 
 
-def _classifier_runs(job: FinishedJob) -> Iterator[tuple[Settings, dict[str, str]]]:
-    """Yield the settings and provenance of each classifier run that used unlabelled clips."""
+def _runs(job: FinishedJob) -> Sequence[Settings]:
+    """Return the `settings` and `out` of a job, or of each classifier that it trains."""
     settings = job.plan_settings()
-    for run in settings.get("runs", [{"settings": settings, "out": job.outputs[0]}]):
-        if run["settings"].get("clip_folders"):
-            yield run["settings"], _read_stamp(Path(run["out"]))
+    return settings.get("runs", [{"settings": settings, "out": job.outputs[0]}])
 
 
-def _used_test_recordings(job: FinishedJob) -> bool:
-    """Up to release 0.6, a classifier's unlabelled clips could be from test recordings."""
-    return any("unlabelled" not in stamp for _, stamp in _classifier_runs(job))
+def _mistook_footage(job: FinishedJob, run: Settings) -> bool:
+    """Up to release 0.16, some copies were missed, and other trials were taken for copies."""
+    versions = json.loads(_read_stamp(Path(run["out"]))["versions"])
+    release = [*map(int, versions.get("motion-pipelines", "0.0").split(".")[:2])]
+    return release < [0, 17] and job.is_screened_wrongly(run)
 
 
-def _used_test_footage(job: FinishedJob) -> bool:
-    """Up to release 0.15, unlabelled clips were compared with test clips only by name and scene."""
+def _withheld_wrongly(job: FinishedJob) -> bool:
+    return _mistook_footage(job, *_runs(job))
+
+
+def _selected_wrongly(job: FinishedJob) -> bool:
+    is_screened = any(part.get("tested") for part in job.plan_settings()["parts"])
+    return is_screened and _mistook_footage(job, *_runs(job))
+
+
+def _screened_pool_wrongly(job: FinishedJob) -> bool:
     return any(
-        "screened_by" not in stamp and job.has_test_footage(settings, stamp)
-        for settings, stamp in _classifier_runs(job)
+        _mistook_footage(job, run)
+        for run in _runs(job)
+        if run["settings"].get("clip_folders") and not run["settings"]["labels"]["test_clips"]
     )
 
 
@@ -146,19 +155,24 @@ WRONG_RESULTS = (
         "release 0.15 or earlier had wrong times for one of these videos, or left out a long one",
     ),
     WrongResult(
-        ("classify_videos", "learn_classifiers"),
-        _used_test_recordings,
-        "release 0.6 or earlier also trained on unlabelled clips of test recordings",
-    ),
-    WrongResult(
         ("classify_videos", "learn_classifiers", "label_with_teacher"),
-        _used_test_footage,
-        "release 0.15 or earlier also trained on unlabelled clips that show test footage",
+        _screened_pool_wrongly,
+        "release 0.16 or earlier trained on test footage, or left out other unlabelled clips",
     ),
     WrongResult(
         ("select_source",),
         _is_unscreened_source,
         "the pretraining videos were not checked for test footage; affected networks are retrained",
+    ),
+    WrongResult(
+        ("select_source",),
+        _selected_wrongly,
+        "release 0.16 or earlier pretrained on test footage, or left out other videos as such",
+    ),
+    WrongResult(
+        ("build_manifest", "select_split"),
+        _withheld_wrongly,
+        "release 0.16 or earlier missed copies of test clips, or withheld other clips as copies",
     ),
     WrongResult(
         ("export_model", "export_fast_model"),

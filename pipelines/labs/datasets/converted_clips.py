@@ -1,24 +1,30 @@
 """Find clips that are re-encoded copies of each other, at any size and frame rate.
 
-Only clips with a similar duration and first frame are fully decoded, and compared as in
-`shared_footage`. Their thumbnails are cached, unless the dataset's name is empty.
+Only clips with a similar duration and first frame are fully decoded, and given to `find_footage`.
+The results are cached, unless the dataset's name is empty.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
+import msgspec
 import numpy as np
 from scipy.cluster.hierarchy import DisjointSet
 
 from pipelines.io.errors import UnreadableVideoError
-from pipelines.io.file_identity import digest_of
+from pipelines.io.progress import reported
 from pipelines.io.threads import in_order, num_processors
+from pipelines.io.version import __version__
 from pipelines.video.container import video_seconds
 from pipelines.video.datasets.listing_cache import Digests, read_cache, write_cache
 from pipelines.video.decoding import VideoReader
-from pipelines.video.shared_footage import DURATION_TOLERANCE_SECONDS, whole_copies
-from pipelines.video.thumbnails import CLIP_FPS, READ_PX, SIDE_PX, Thumbnails, read_thumbnails
+from pipelines.video.footage_search import Videos, find_footage, read_clips
+from pipelines.video.probe_videos import probe_file
+from pipelines.video.probed_files import ProbedFile
+from pipelines.video.shared_footage import DURATION_TOLERANCE_SECONDS
+from pipelines.video.thumbnails import READ_PX, SIDE_PX, mirrored, read_thumbnails
 
 MIN_START_CORRELATION = 0.98
 # Contrast in grey levels. First frames with far less contrast, such as the black start of a
@@ -35,27 +41,42 @@ def with_converted_copies(
         for clip in same:
             copies.merge(same[0], clip)
     distinct = {clip: state for clip, state in states.items() if copies[clip] == clip}
-    candidates = [*_starting_alike(dataset, root, distinct)]
-    decoded = in_order(
-        lambda clip: _thumbnails(dataset, root, clip, states[clip]), candidates, num_processors()
-    )
-    readable = {clip: one for clip, one in zip(candidates, decoded, strict=True) if one}
-    clips = [*readable]
-    for first, second in whole_copies([*readable.values()]):
-        copies.merge(clips[first], clips[second])
+    key = ascii([__version__, distinct])
+    if not dataset or (pairs := read_cache(dataset, "copies", key, dict[str, set[str]])) is None:
+        pairs = _find_pairs(dataset, root, distinct)
+        if dataset:
+            write_cache(dataset, "copies", key, pairs)
+    for clip, originals in pairs.items():
+        for original in originals:
+            copies.merge(clip, original)
     return [sorted(same) for same in copies.subsets() if len(same) > 1]
 
 
-def _starting_alike(dataset: str, root: str, states: Mapping[str, str]) -> Iterator[str]:
-    """Yield the clips whose duration and first frame are similar to another's."""
-    cache = Digests(dataset, "starts")
-    try:
-        texts = in_order(
-            lambda clip: cache.get(root, clip, states[clip], _read_start), states, num_processors()
-        )
-        starts = {clip: text for clip, text in zip(states, texts, strict=True) if text}
-    finally:  # Save the cache even if interrupted, so that the next run resumes.
-        cache.save()
+def _find_pairs(dataset: str, root: str, states: Mapping[str, str]) -> dict[str, set[str]]:
+    def cached(name: str, clips: Sequence[str], read: Callable[[Path], str]) -> dict[str, str]:
+        cache = Digests(dataset, name)
+        try:
+            texts = in_order(
+                lambda clip: cache.get(root, clip, states[clip], read), clips, num_processors()
+            )
+            pairs = zip(reported(clips, "Looking for copies of clips"), texts, strict=True)
+            return {clip: text for clip, text in pairs if text}
+        finally:  # Save the cache even if interrupted, so that the next run resumes.
+            cache.save()
+
+    candidates = [*_starting_alike(cached("starts", [*states], _read_start))]
+    files = [
+        replace(msgspec.json.decode(text, type=ProbedFile), video_id=clip, path=clip)
+        for clip, text in cached("probes", candidates, _read_probe).items()
+    ]
+    clips = Videos(Path(root), files, is_cached=bool(dataset))
+    thumbnails = {file.video_id: decoded for file, decoded in read_clips(clips)}
+    clips = clips._replace(read=lambda file: thumbnails.get(file.video_id))
+    return find_footage(clips, clips, only_copies=True)
+
+
+def _starting_alike(starts: Mapping[str, str]) -> Iterator[str]:
+    """Yield the clips whose duration and first frame, maybe mirrored, are similar to another's."""
     if not starts:
         return
     rows = np.stack([np.frombuffer(bytes.fromhex(text), np.float32) for text in starts.values()])
@@ -65,9 +86,9 @@ def _starting_alike(dataset: str, root: str, states: Mapping[str, str]) -> Itera
     for index, frame, (first, stop) in zip(
         order, frames, durations.searchsorted(bounds), strict=True
     ):
-        if (
-            frames[first:stop] @ frame > MIN_START_CORRELATION
-        ).sum() > 1:  # Each clip matches itself.
+        both = np.column_stack([frame, np.append(mirrored(frame[:-1]), frame[-1])])
+        # Each clip matches itself.
+        if ((frames[first:stop] @ both).max(axis=1) > MIN_START_CORRELATION).sum() > 1:
             yield clips[index]
 
 
@@ -81,15 +102,7 @@ def _read_start(path: Path) -> str:
     return ""
 
 
-def _thumbnails(dataset: str, root: str, clip: str, state: str) -> Thumbnails | None:
-    name = f"thumbnails/{digest_of(ascii(clip).encode())}"
-    if dataset and (cached := read_cache(dataset, name, state, tuple[list[float], bytes, float])):
-        pixels = np.frombuffer(cached[1], np.float16).reshape(-1, SIDE_PX**2)
-        return Thumbnails(np.array(cached[0]), pixels, cached[2])
-    path = Path(root, clip)
-    with suppress(UnreadableVideoError), VideoReader(path, (READ_PX, READ_PX), CLIP_FPS) as reader:
-        seconds, frames, duration = thumbnails = read_thumbnails(reader)
-        if dataset:
-            write_cache(dataset, name, state, (seconds.tolist(), frames.tobytes(), float(duration)))
-        return thumbnails
-    return None
+def _read_probe(path: Path) -> str:
+    with suppress(UnreadableVideoError):
+        return msgspec.json.encode(replace(probe_file(path), video_id="", path="")).decode()
+    return ""

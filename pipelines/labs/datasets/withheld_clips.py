@@ -171,7 +171,7 @@ def _find_origins(
     }
     for clip in scenes.keys() - origins.keys():
         origins[clip].append(scenes[clip])
-    for copies in find_copies(dataset, options.root, states):
+    for copies in find_copies(dataset, options.root, states, options.recording == INDEPENDENT):
         joint = [Origin(CONTENT, copies[0]), *chain(*(origins[clip] for clip in copies))]
         origins.update(dict.fromkeys(copies, joint))
     messages = [
@@ -238,8 +238,10 @@ def _infer_scenes(
     return groups
 
 
-def find_copies(dataset: str, root: str, states: Mapping[str, str]) -> list[list[str]]:
-    """Return the sets of identical or converted clips. Only new and changed clips are decoded."""
+def find_copies(
+    dataset: str, root: str, states: Mapping[str, str], only_identical: bool = False
+) -> list[list[str]]:
+    """Return the sets of identical or converted clips."""
     from pipelines.labs.datasets.converted_clips import with_converted_copies  # slow to load
 
     caches = {1: Digests(dataset, "first_frames"), None: Digests(dataset, "all_frames")}
@@ -253,4 +255,4 @@ def find_copies(dataset: str, root: str, states: Mapping[str, str]) -> list[list
     finally:  # Save the caches even if interrupted, so that the next run resumes.
         for cache in caches.values():
             cache.save()
-    return with_converted_copies(dataset, root, states, identical)
+    return identical if only_identical else with_converted_copies(dataset, root, states, identical)

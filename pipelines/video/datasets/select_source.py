@@ -8,7 +8,7 @@ exclusion and the supervised baseline.
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from pathlib import Path
-from typing import Annotated, NamedTuple
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -17,17 +17,14 @@ from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.parquet import read_rows, write_rows
 from pipelines.settings.datasets import SOURCE_ROLES
-from pipelines.video.datasets.held_out_videos import (
-    ReadThumbnails,
-    TestClips,
-    held_out_clips,
-    leaking_videos,
-    with_test_footage,
-)
+from pipelines.video.datasets.held_out_videos import TestClips, held_out_clips, leaking_videos
 from pipelines.video.datasets.manifest import ProbedVideo, read_manifest
 from pipelines.video.datasets.splits import videos_in_role, videos_in_share
 from pipelines.video.probed_files import ProbedFile
 from pipelines.video.segments import MARKER
+
+if TYPE_CHECKING:
+    from pipelines.video.footage_search import ReadThumbnails
 
 
 class SourceVideo(NamedTuple):
@@ -70,7 +67,8 @@ class SelectSource(Arguments):
     withheld: Path | None = None  # A file with the ids of further videos to leave out.
 
 
-def main(args: SelectSource) -> None:
+def select_videos(args: SelectSource) -> dict[str, str | None]:
+    """Return the label of each pretraining video, by id."""
     labels: dict[str, str | None] = {}
     for path, part in zip(args.manifests, args.parts, strict=True):
         videos = _select(path, part)
@@ -84,6 +82,11 @@ def main(args: SelectSource) -> None:
         )
     for video_id in msgspec.json.decode(args.withheld.read_bytes()) if args.withheld else ():
         labels.pop(video_id, None)
+    return labels
+
+
+def main(args: SelectSource) -> None:
+    labels = select_videos(args)
     log.info("source: %d videos", len(labels))
     # Omit the leak check's settings from the provenance, so that later jobs don't rerun if the
     # selected videos are the same.
@@ -110,6 +113,8 @@ def _select(path: Path, part: PartConfig) -> list[ProbedVideo]:
 def _without_tests(
     videos: list[ProbedVideo], root: str, splits: Sequence[TestClips], args: SelectSource
 ) -> list[ProbedVideo]:
+    from pipelines.video.footage_search import Videos  # slow to load
+
     leaking, read_video = set[str](), _thumbnail_reader(args.thumbnails)
     for tested, manifest, thumbnails in zip(splits, args.tested, args.test_thumbnails, strict=True):
         labelled = read_manifest(manifest, "select_split")
@@ -117,9 +122,9 @@ def _without_tests(
         # The split's own training clips were checked for leaks when the split was made.
         trained = {clip.video_id for clip in labelled if clip.roles.get(tested.split) == "train"}
         candidates = [video for video in videos if video.video_id not in trained]
-        leaking |= leaking_videos(candidates, root, clips, tested)
-        read_clip = _thumbnail_reader([thumbnails])
-        leaking |= with_test_footage(candidates, read_video, labelled, read_clip, tested.split)
+        searched = Videos(Path(root), candidates, read_video)
+        dataset = Videos(Path(tested.root), labelled, _thumbnail_reader([thumbnails]))
+        leaking |= leaking_videos(searched, dataset, labelled, tested)
         _report_short_clips(candidates, clips, tested)
     if leaking:
         log.info("left out: %s", ", ".join(sorted(leaking)))
@@ -128,7 +133,7 @@ def _without_tests(
         log.warning(
             f"{len(leaking)} of {len(videos)} {'videos and segments' if is_divided else 'videos'} "
             "stay out of the pretraining, as they show test footage or are named like a test "
-            f"clip's group: {listed(files, 3)}"
+            f"clip or its group: {listed(files, 3)}"
         )
     return [video for video in videos if video.video_id not in leaking]
 

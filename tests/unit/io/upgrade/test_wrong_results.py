@@ -12,18 +12,27 @@ from pipelines.io.upgrade.wrong_results import FinishedJob, explain_wrong_result
 
 
 @pytest.mark.parametrize(
-    ("folders", "stamp", "is_wrong"),
-    [(["pool"], {}, True), ([], {}, False), (["pool"], {"unlabelled": "{}"}, False)],
+    ("folders", "release", "differs", "is_wrong"),
+    [
+        (["pool"], "0.6.0", True, True),
+        (["pool"], "0.16.0", True, True),
+        (["pool"], "0.16.0", False, False),
+        (["pool"], "0.17.0.dev0", True, False),
+        ([], "0.16.0", True, False),
+    ],
 )
-def test_a_classifier_is_wrong_if_its_unlabelled_clips_were_not_screened(
-    tmp_path, folders, stamp, is_wrong
+def test_an_earlier_classifier_is_wrong_if_other_clips_are_now_left_out(
+    tmp_path, folders, release, differs, is_wrong
 ):
-    path, settings = tmp_path / "test.parquet", {"clip_folders": folders}
+    path = tmp_path / "test.parquet"
+    settings = {"clip_folders": folders, "labels": {"test_clips": False}}
+    stamp = {"versions": json.dumps({"motion-pipelines": release})}
     write_table(path, pd.DataFrame({"a": [1]}), pa.schema([("a", pa.int64())]), stamp)
     batch = {"runs": [{"settings": settings, "out": str(path)}]}
+    job = FinishedJob([path], lambda: settings, lambda run: differs)
 
-    single = explain_wrong_result("classify_videos", FinishedJob([path], lambda: settings))
-    batched = explain_wrong_result("learn_classifiers", FinishedJob([path], lambda: batch))
+    single = explain_wrong_result("classify_videos", job)
+    batched = explain_wrong_result("learn_classifiers", job._replace(plan_settings=lambda: batch))
 
     assert bool(single) == bool(batched) == is_wrong
 

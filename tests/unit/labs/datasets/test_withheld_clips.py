@@ -8,13 +8,14 @@ import pandas as pd
 import pytest
 
 from pipelines.io.errors import DatasetError
-from pipelines.labs.datasets import converted_clips, withheld_clips
+from pipelines.labs.datasets import withheld_clips
 from pipelines.labs.datasets.class_folders import INDEPENDENT
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.runner.datasets.catalog import list_videos
 from pipelines.video.datasets.manifest import EXCLUDED, WITHHELD
 from pipelines.video.decoding import VideoReader
 from tests.films import copy_packets, write_film
+from tests.footage import trial, write_copy, write_h264
 from tests.unit.labs.datasets.test_scene_groups import STANZA, TABLE, film, recordings
 from tests.unit.labs.datasets.test_scene_groups import in_project as in_project
 from tests.unit.runner.plan.conftest import make_plan as make_plan
@@ -115,11 +116,25 @@ def test_a_converted_copy_is_withheld_but_no_repeated_action(side_px, fps, monke
 
     TABLE.write_text(TABLE.read_text().replace("a,1,test", "a,6,test"))
     with monkeypatch.context() as patch:
-        patch.setattr(converted_clips, "VideoReader", lambda *_: pytest.fail("decoded"))
+        patch.setattr(VideoReader, "__init__", lambda *_: pytest.fail("decoded"))
         assert withheld() == {"copy.mp4"}
 
     write_take("copy.mp4", 2)
     assert not withheld()
+
+
+@pytest.mark.slow
+def test_trials_with_one_stimulus_lose_only_copies_and_a_declaration_is_believed():
+    for number in range(6):
+        write_h264(Path(f"clips/{number}.mp4"), trial(number, 8, "turn", "screen"))
+    write_copy(Path("clips/mirrored.mp4"), Path("clips/0.mp4"), "mirrored")
+    copy_packets(Path("clips/1.mp4"), Path("clips/identical.mkv"), 0)
+    clips = [*(f"{number}.mp4" for number in range(6)), "mirrored.mp4", "identical.mkv"]
+    lines = (f"{clip},a,g{n},{'test' if n < 2 else 'train'}" for n, clip in enumerate(clips))
+    write_table("video,label,group,split1", *lines)
+
+    assert withheld() == {"mirrored.mp4", "identical.mkv"}
+    assert withheld(recording=INDEPENDENT) == {"identical.mkv"}
 
 
 @pytest.mark.slow

@@ -11,8 +11,9 @@ from pipelines.io.errors import DatasetError
 from pipelines.settings.clips import FramesConfig
 from pipelines.video import decode_frames
 from pipelines.video.datasets import extract_test_thumbnails, extract_thumbnails, select_source
-from pipelines.video.datasets.held_out_videos import TestClips, held_out_clips, leaking_videos
+from pipelines.video.datasets.held_out_videos import TestClips, leaking_videos
 from pipelines.video.datasets.manifest import EXCLUDED, WITHHELD, ProbedVideo, write_manifest
+from pipelines.video.footage_search import Videos
 from pipelines.video.probe_videos import part_of
 from pipelines.video.probed_files import write_probed
 from pipelines.video.segments import segment_id, segment_ids
@@ -27,25 +28,33 @@ def _in_folder(tmp_path, monkeypatch):
 
 
 def video(path, checksum, num_frames=12, group=None, role="unlabelled"):
-    facts = {"shard": 0, "duration_seconds": 1.0, "fps": 12.0, "height": 24, "width": 32}
+    facts = {
+        "shard": 0,
+        "duration_seconds": num_frames / 12,
+        "fps": 12.0,
+        "height": 24,
+        "width": 32,
+    }
     facts |= {"num_frames": num_frames, "size_bytes": 1, "checksum": checksum}
     return ProbedVideo(
         video_id=path, path=path, label=None, group=group, roles={"s": role}, **facts
     )
 
 
-def test_exact_copies_and_named_recordings_leak(make_video):
-    make_video(Path("clips/a/day3/x.avi"), seed=1)
-    make_video(Path("clips/a/day3/y.avi"), seed=2)
-    make_video(Path("pool/remuxed.mp4"), seed=1)
-    make_video(Path("pool/x.avi"), seed=3)
+def leaking_by_name(videos, clips, recording=""):
+    """Return the ids of the leaking videos, without decoding any."""
+    searched, labelled = (Videos(Path(), files, lambda _: None) for files in (videos, clips))
+    return leaking_videos(searched, labelled, clips, TestClips(".", "s", recording))
+
+
+def test_exact_copies_and_named_recordings_leak():
     clips = [
         video("a/day3/x.avi", "x", group="day3", role="test"),
         video("a/day3/y.avi", "y", group="day3"),
         video("a/day4/z.avi", "z", group="day4", role="train"),
     ]
     leaking = [
-        *(video("copy.avi", "x"), video("of_its_group.avi", "y"), video("remuxed.mp4", "1")),
+        *(video("copy.avi", "x"), video("of_its_group.avi", "y")),
         *(video("day3/cam.mp4", "2", 99), video("lab_day3_b.mp4", "3", 99)),
         video("day3_0001.mp4", "4", 99),
         *(
@@ -54,12 +63,11 @@ def test_exact_copies_and_named_recordings_leak(make_video):
         ),
     ]
     others = [
-        *(video("x.avi", "6"), video("training.avi", "z", 99)),
+        *(video("x.avi", "6", 99), video("training.avi", "z", 99)),
         *(video("day30.mp4", "7", 99), video("day4.mp4", "8", 99)),
     ]
-    tested = TestClips("clips", "s", recording=r"day\d+")
 
-    ids = leaking_videos([*leaking, *others], "pool", held_out_clips(clips, "s"), tested)
+    ids = leaking_by_name([*leaking, *others], clips, r"day\d+")
 
     assert ids == {leak.video_id for leak in leaking}
 
@@ -77,7 +85,28 @@ def test_exact_copies_and_named_recordings_leak(make_video):
 def test_a_numbered_file_is_not_a_recording_of_the_group_with_that_number(path, group, leaks):
     clips = [video("x.avi", "x", group=group, role="test")]
 
-    assert bool(leaking_videos([video(path, "y", 99)], ".", clips, TestClips(".", "s"))) == leaks
+    assert bool(leaking_by_name([video(path, "y", 99)], clips)) == leaks
+
+
+@pytest.mark.parametrize(
+    ("name", "num_frames", "trained", "leaks"),
+    [
+        *((name, 12, "other", True) for name in ("fi001", "mouse3_groom", "20260105")),
+        *((name, 12, "other", False) for name in ("7", "clip_07", "Trial 3", "IMG_0001", "video")),
+        ("fi001", 24, "other", False),
+        ("fi001", 12, "fi001", False),
+    ],
+)
+def test_the_original_of_a_cropped_clip_leaks_by_its_name(name, num_frames, trained, leaks):
+    clips = [video(f"a/{name}.mp4", "x", role="test"), video(f"b/{trained}.mp4", "y", role="train")]
+
+    assert bool(leaking_by_name([video(f"raw/{name}.avi", "z", num_frames)], clips)) == leaks
+
+
+def test_all_segments_of_a_cropped_clips_original_leak():
+    original = segments(video("raw/mouse3.avi", "z", 300), 10)
+
+    assert len(leaking_by_name(original, [video("mouse3.mp4", "x", 300, role="test")])) == 2
 
 
 def filmed(name, frames, fps=FPS, **annotations):
@@ -111,6 +140,7 @@ def test_converted_copies_stay_out_and_other_footage_stays_in(seconds):
         filmed("small", converted(frames, FPS, (48, 48))),
         filmed("fewer_frames", converted(frames, 15), 15),
         filmed("more_frames", converted(frames, 30)[:-1], 30),
+        filmed("mirrored", [frame[:, ::-1].copy() for frame in frames]),
         filmed("slow_motion", frames, FPS // 2),
         filmed("square", [frame[:, 12:84].copy() for frame in frames]),
         filmed("padded", [np.pad(frame, [(12, 12), (0, 0), (0, 0)]) for frame in frames]),

@@ -1,0 +1,95 @@
+"""The search finds the copies of clips, and no other footage of the same camera."""
+
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+
+from pipelines.video.footage_search import Videos, find_footage
+from tests.footage import (
+    CONVERSIONS,
+    footage,
+    probed,
+    segments,
+    trial,
+    write,
+    write_copy,
+    write_h264,
+)
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(autouse=True)
+def _in_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def search(videos, clips, only_copies=False):
+    videos, clips = (Videos(Path(), [*map(probed, paths)]) for paths in (videos, clips))
+    return find_footage(videos, clips, only_copies)
+
+
+@pytest.mark.parametrize(
+    ("length_px", "action", "stimulus"),
+    [(5, "still", ""), (5, "turn", "screen"), (8, "walk", "lamp"), (24, "turn", "")],
+)
+def test_copies_of_small_animals_are_found_and_other_trials_are_not(length_px, action, stimulus):
+    trials = [write_h264(Path(f"{n}.mp4"), trial(n, length_px, action, stimulus)) for n in range(9)]
+    clips, distinct = trials[:5], trials[5:]
+    copies = {name: {clip.stem} for name, clip in zip(CONVERSIONS, clips, strict=True)}
+    paths = [write_copy(Path(f"{n}.mp4"), clip, n) for n, clip in zip(copies, clips, strict=True)]
+
+    assert search([*paths, *distinct], clips) == copies
+    assert search([*paths, *trials], trials, only_copies=True) == copies
+
+
+@pytest.mark.parametrize("has_animal", [False, True])
+def test_a_stimulus_does_not_identify_even_a_single_clip(has_animal):
+    clip = write_h264(Path("clip.mp4"), trial(0, 6, "turn", "screen"))
+    other = write_h264(Path("other.mp4"), trial(1, 6 * has_animal, "turn", "screen"))
+
+    assert not search([other], [clip])
+
+
+def test_tethered_animals_under_one_grating_are_told_apart():
+    def tethered(seed):
+        angles = np.random.default_rng(seed).uniform(0, 180, 30)
+        for number, angle in enumerate(angles):
+            frame = np.full((240, 320), 180, np.uint8)
+            frame[:60] = 128 + 100 * np.sin((np.arange(320) + 6 * number + seed) / 12)
+            yield cv2.ellipse(frame, ((160, 150), (12, 4), angle), 40, -1, cv2.LINE_AA)
+
+    trials = [write_h264(Path(f"{seed}.mp4"), [*tethered(seed)]) for seed in range(8)]
+    copy = write_copy(Path("copy.mp4"), trials[2], "halved")
+
+    assert search([copy, *trials[5:]], trials[:5]) == {"copy": {"2"}}
+
+
+def test_only_the_trial_of_a_clip_is_found_in_a_recording():
+    trials = [trial(seed, 6, "turn", "screen", num_frames=100) for seed in range(8)]
+    clips = [write_h264(Path(f"{n}.mp4"), trials[n][:30]) for n in range(5)]
+    recording = probed(
+        write_h264(Path("day.mp4"), [*trials[5], *trials[6][:50], *trials[3], *trials[7]])
+    )
+    parts = segments(recording, 6)
+
+    shown = find_footage(Videos(Path(), parts), Videos(Path(), [*map(probed, clips)]))
+
+    assert shown == {parts[1].video_id: {"3"}}
+
+
+def test_clips_of_an_empty_arena_are_no_copies():
+    clips = [write_h264(Path(f"{n}.mp4"), trial(n, 0, "still", noise=2)) for n in range(3)]
+
+    assert not search(clips, clips, only_copies=True)
+
+
+def test_a_copy_with_a_caption_is_found():
+    frames = footage(1, 2)
+    captioned = [cv2.putText(f.copy(), "a", (3, 10), 0, 0.3, (255, 255, 255)) for f in frames]
+
+    shown = search([write(Path("copy.avi"), captioned)], [write(Path("clip.avi"), frames)])
+
+    assert shown == {"copy": {"clip"}}

@@ -60,7 +60,7 @@ _RECORDING_WORDS = (
 _RECORDING = re.compile(
     rf"(?<![a-z])({_RECORDING_WORDS})[ _#-]*(\d|[^lr]$)|^[dmps][ _-]?\d"
     r"|\d{6}|\d\d[._-]\d\d|^\d{3}[a-z_]{5}$"
-    rf"|(?<![a-z])({_DAYS}|{'|'.join(calendar.month_abbr[1:])}|(?<=\d)(st|nd|rd|th|day))(?![a-z])",
+    rf"|(?<![a-z])({_DAYS}|{'|'.join(calendar.month_abbr[1:])}|(?<=\d)(st|[nr]d|th|day))(?![a-z])",
     re.IGNORECASE,
 )
 

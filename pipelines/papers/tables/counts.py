@@ -27,9 +27,10 @@ class Count(NamedTuple):
     total: int
     outcomes: str = ""  # A digit per video, by video id: 1 if correct. Empty if unknown.
 
-    def digits(self) -> str:
+    def is_correct(self) -> DoubleArray:
         """Return `outcomes`; if unknown, assume that all runs find the same videos easy."""
-        return self.outcomes or ("1" * int(self.correct)).ljust(self.total, "0")
+        digits = self.outcomes or ("1" * int(self.correct)).ljust(self.total, "0")
+        return (np.frombuffer(digits.encode(), "S1") == b"1").astype(float)
 
 
 RunCounts = Mapping[str, Count]  # By recording.
@@ -84,18 +85,18 @@ def estimate(counts: Counts, baseline: Counts | None = None) -> Estimate:
 
 def _video_variance(counts: Counts, baseline: Counts) -> float:
     """Return a gain's variance if all videos were independent."""
-    influences = defaultdict[tuple[str, int], float](float)
+    influences: dict[tuple[str, int], DoubleArray] = {}
     for repeat, run in counts.items():
         gains = {
-            (name, index): int(new) - int(old)
+            (name, count.total): count.is_correct() - other.is_correct()
             for name, count in run.items()
             if (other := baseline[repeat].get(name)) and other.total == count.total
-            for index, (new, old) in enumerate(zip(count.digits(), other.digits(), strict=True))
         }
-        mean_gain = sum(gains.values()) / max(1, len(gains))
-        for video, gain in gains.items():
-            influences[video] += (gain - mean_gain) / len(gains) / len(counts)
-    return sum(influence**2 for influence in influences.values())
+        num_videos = sum(map(len, gains.values()))
+        mean_gain = sum(map(np.sum, gains.values())) / max(1, num_videos)
+        for key, gain in gains.items():
+            influences[key] = influences.get(key, 0) + (gain - mean_gain) / num_videos / len(counts)
+    return float(sum(influence @ influence for influence in influences.values()))
 
 
 def _num_tested(run: RunCounts) -> int:

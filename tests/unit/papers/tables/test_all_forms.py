@@ -14,6 +14,7 @@ import pytest
 
 from pipelines.io.parquet import write_table
 from pipelines.papers.tables import build_latex_table, build_table, measures
+from pipelines.papers.tables.counts import Count
 from pipelines.papers.tables.counts_store import TableCounts
 from pipelines.papers.tables.definition import BY_METHOD, RELATIVE_MEASURES, main_measure
 from pipelines.papers.tables.headline import read_lines
@@ -40,7 +41,7 @@ def made_up_counts(table):
             score = next(scores)
             counts[row.name, measure] = {
                 run.repeat(): {
-                    name: (score + (run.seed + index) * (score % 170), 10_000)
+                    name: Count(score + (run.seed + index) * (score % 170), 10_000)
                     for index, name in enumerate("abc")
                 }
                 for run in row.runs

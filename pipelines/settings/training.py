@@ -57,7 +57,7 @@ class LabelsConfig(Config):
         return bool(self.per_class or self.groups_per_class) or self.fraction < 1
 
 
-Precision = Literal["auto", "float32", "bfloat16", "float16"]
+Precision = Literal["float32", "bfloat16", "float16", "auto"]
 NotNegative = Annotated[float, Meta(ge=0)]
 BelowOne = Annotated[float, Meta(ge=0, lt=1)]
 Trainable = (

@@ -85,3 +85,42 @@ rule join_predictions:
     shell:
         "python -m pipelines.labs.inference.join_predictions --shards {input.shards}"
         " --out {output.out}"
+
+
+rule embed_shard:
+    input:
+        settings=settings_of(inference.embed_shard),
+        videos=PROBED,
+        download=download_for(inference.embed_shard),
+    output:
+        out="results/embeddings/{features}/{dataset}/shard-{shard}.parquet",
+    log:
+        "logs/inference/embed_shard/{features}-{dataset}-shard-{shard}.log",
+    benchmark:
+        "benchmarks/inference/embed_shard/{features}-{dataset}-shard-{shard}.tsv"
+    conda:
+        ENVIRONMENT
+    threads: session.cores.threads(gpus=computed(inference.gpus_for_features))
+    resources:
+        **growing(mem_mb=8000, runtime=720, gpus=computed(inference.gpus_for_features)),
+    shell:
+        "python -m pipelines.cli.embed_shard {input.settings} --videos {input.videos}"
+        " --out {output.out} --threads {threads}"
+
+
+rule join_embeddings:
+    input:
+        shards=files("results/embeddings/{features}/{dataset}/shard-{shard}.parquet"),
+    output:
+        out="results/embeddings/{features}/{dataset}.parquet",
+    log:
+        "logs/inference/join_embeddings/{features}-{dataset}.log",
+    benchmark:
+        "benchmarks/inference/join_embeddings/{features}-{dataset}.tsv"
+    localrule: True
+    conda:
+        ENVIRONMENT
+    params:
+        version=results_version("join_embeddings"),
+    shell:
+        "python -m pipelines.features.join_embeddings --shards {input.shards} --out {output.out}"

@@ -116,9 +116,13 @@ def output_file(endings: str = "") -> Callable[[str], Path]:
     return path
 
 
+def is_table(path: str | Path) -> bool:
+    return str(path).lower().endswith(PARQUET_ENDINGS)
+
+
 def table_or_folder(text: str) -> Path:
     """Parse an output that is a Parquet file or a folder."""
-    if text.lower().endswith(PARQUET_ENDINGS):
+    if is_table(text):
         return output_file()(text)
     path = Path(text)
     is_folder = text.endswith(("/", os.sep)) or path.is_dir() or not path.suffix
@@ -142,13 +146,13 @@ def add_backbone_option(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def add_model(parser: argparse.ArgumentParser) -> None:
+def add_model(parser: argparse.ArgumentParser, more: str = "") -> None:
     text = "model folder, or model.pt of a trained run"
     if parser.get_default("only_embeds"):
         text += "; also a pretrained network, an encoder such as facebook/dinov2-small, or builtin"
     metavar = "MODEL"
     if parser.get_default("has_default_model"):
         metavar, text = "[MODEL]", f"{text} (the default)"
-    parser.add_argument("model", metavar=metavar, help=text)
+    parser.add_argument("model", metavar=metavar, help=text + more)
     parser.add_argument("--device", choices=["cpu", "cuda"], help="default: a GPU if available")
     add_backbone_option(parser)

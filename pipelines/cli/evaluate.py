@@ -12,13 +12,14 @@ from typing import TYPE_CHECKING, Any, cast
 from pipelines.cli.arguments import (
     add_machine_options,
     add_model,
+    is_table,
     load_given_model,
     output_file,
     print_line,
 )
 from pipelines.cli.probe_summary import summarise_probe
 from pipelines.cli.train import check_folders, read_dataset_options
-from pipelines.io.errors import ConfigError, as_command, plural, warn_of_unused
+from pipelines.io.errors import ConfigError, MachineError, as_command, plural, warn_of_unused
 from pipelines.io.scores import score_text
 from pipelines.io.written_files import check_output
 
@@ -37,7 +38,7 @@ def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -
         "evaluate", help="score a model on labelled clips, or features by a linear probe"
     )
     parser.set_defaults(command=_evaluate, only_embeds=True)
-    add_model(parser)
+    add_model(parser, "; or a .parquet table of features")
     parser.add_argument(
         "clips",
         metavar="FOLDER",
@@ -72,7 +73,8 @@ def evaluate(
     probe](pretrain.md#score-features-by-a-linear-probe), which gives a `ProbeEvaluation`.
 
     Args:
-        model: A loaded model, or anything that `load_model` takes.
+        model: A loaded model, anything that `load_model` takes, or [a table of
+            features](features.md#score-features).
         clips: Folder with one subfolder per class, or with `annotations.csv`. A classifier is
             scored on all its labelled clips, whatever their splits, unless it was trained on them.
             A probe follows the splits, and also takes annotated recordings. Nothing is written
@@ -86,9 +88,10 @@ def evaluate(
             trained on all clips, or if `out` is another kind of file.
     """
     from pipelines.cli.load_model import load_model
-    from pipelines.cli.probe_features import probe_features
+    from pipelines.cli.probe_features import probe_features, probe_table
     from pipelines.features.encoder import Encoder
     from pipelines.features.probe import is_probe_table
+    from pipelines.io.user_cache import is_writable
     from pipelines.labs.api.arguments import output_path
     from pipelines.labs.datasets.clip_labels import read_clip_labels
     from pipelines.labs.inference.model import Model
@@ -99,9 +102,11 @@ def evaluate(
     folder, out_path = Path(clips), output_path(out, [".csv", ".parquet"])
     if out_path:
         check_output(out_path, lambda path: is_class_table(path) or is_probe_table(path))
-    if not isinstance(model, Encoder):
+        if not is_writable(out_path.parent):
+            raise MachineError(f"expected a writable folder for {out_path}; choose another")
+    if not isinstance(model, Encoder) and not is_table(model):
         model = load_model(model)
-    if model.is_detector:
+    if isinstance(model, Encoder) and model.is_detector:
         raise ConfigError(
             "expected a classifier of clips, found an event detector; search annotated recordings "
             "with `motion find`, and score the result with `motion compare`"
@@ -110,7 +115,9 @@ def evaluate(
     with explain_permission_error(folder.name):
         check_folders(folder)
         options = read_dataset_options(folder)
-        if not isinstance(model, Model):
+        if not isinstance(model, Encoder):
+            evaluation = probe_table(Path(model), options, new_clips)
+        elif not isinstance(model, Model):
             evaluation = probe_features(model, options, new_clips=new_clips)
         else:
             warn_of_unused("on a classifier", new_clips=new_clips)
@@ -127,7 +134,7 @@ def evaluate(
 def _evaluate(args: argparse.Namespace) -> None:
     from pipelines.labs.inference.score_clips import Evaluation
 
-    model = load_given_model(args, args.device)
+    model = args.model if is_table(args.model) else load_given_model(args, args.device)
     evaluation = evaluate(model, args.clips, args.out, new_clips=args.new_clips)
     if isinstance(evaluation, Evaluation):
         lines = _summary(evaluation, cast("Model", model).config.training_date)

@@ -38,11 +38,11 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from pipelines.cli import download, evaluate, extract, label, make, pretrain, recordings, train
 from pipelines.cli.arguments import (
-    PARQUET_ENDINGS,
     add_backbone_option,
     add_machine_options,
     add_model,
     apply_machine_options,
+    is_table,
     load_given_model,
     output_file,
     positive,
@@ -50,7 +50,7 @@ from pipelines.cli.arguments import (
     seconds,
     table_or_folder,
 )
-from pipelines.features.encoder_names import is_model_folder, only_embeds
+from pipelines.features.encoder_names import is_model_folder, network_without_test, only_embeds
 from pipelines.io.atomic import explained_full_disk, write_bytes
 from pipelines.io.errors import ConfigError, PipelineError, as_command, plural, warn_of_unused
 from pipelines.io.exiting import exit_quickly
@@ -184,7 +184,7 @@ def build_parser() -> argparse.ArgumentParser:
         nargs="+",
         metavar="MODEL",
         help="model.pt of a trained network; several are averaged as an ensemble. For onnx, also "
-        "a model folder",
+        "a model folder or a pretrained network",
     )
     export.add_argument(
         "--format",
@@ -238,7 +238,9 @@ def main(args: argparse.Namespace) -> None:
         args.model, args.videos = split_model([args.model, *(args.videos or ())])
     if "model" in args:
         _check_order(args)
-        if not ("only_embeds" in args and only_embeds(args.model)):
+        if "clips" in args and is_table(args.model) and Path(args.model).is_file():
+            pass  # `motion evaluate` also scores a table.
+        elif not ("only_embeds" in args and only_embeds(args.model)):
             check_model(Path(args.model))
         elif not Path(args.model).exists():  # A published encoder, which may be downloaded.
             from pipelines.io.user_cache import ensure_cache
@@ -306,14 +308,13 @@ def _embed(args: argparse.Namespace) -> None:
     from pipelines.features.growing_table import GrowingTable
 
     out, videos = args.out, args.videos
-    is_table = out.suffix.lower() in PARQUET_ENDINGS
-    if not is_table and not args.every:
+    if not is_table(out) and not args.every:
         raise ConfigError(
             f"-o: expected FILE.parquet, found {out}. For a folder with an array of each video's "
             "segments, add --every, such as --every 0.2s"
         )
     request = Request(_load_for_videos(args), args.every, args.shown)
-    if is_table:
+    if is_table(out):
         with GrowingTable(out, request) as table:
             table.read_journal(videos)
             problems = embed_into(table, videos)
@@ -340,14 +341,14 @@ def _search(args: argparse.Namespace) -> None:
     )
     from pipelines.features.table_store import open_tables
 
-    is_table = args.out.suffix in (".csv", ".parquet")
-    check_output(args.out, is_hit_table if is_table else is_search_page)
+    wants_table = args.out.suffix in (".csv", ".parquet")
+    check_output(args.out, is_hit_table if wants_table else is_search_page)
     tables = [table for path in args.index for table in open_tables(path)]
     encoder = _load_for_videos(args)
     for table in tables:
         table.check_encoder(encoder.description)
     rankings = search(_results(encoder, args.videos), tables, args.num)
-    if is_table:
+    if wants_table:
         from pipelines.labs.inference.predict_videos import write_class_table
 
         write_class_table(args.out, hit_table(rankings))
@@ -357,7 +358,7 @@ def _search(args: argparse.Namespace) -> None:
         print_line(query.caption)
         for hit in hits:
             print_line(f"  {hit.similarity:.3f}  {hit.caption}")
-    print_line(f"{'Hits' if is_table else 'Report'}: {args.out}")
+    print_line(f"{'Hits' if wants_table else 'Report'}: {args.out}")
 
 
 def _load_for_videos(args: argparse.Namespace) -> Encoder[Any]:
@@ -398,7 +399,15 @@ def _export_onnx(args: argparse.Namespace) -> None:
     if len(args.models) > 1:
         raise ConfigError("expected one model for an ONNX file; it cannot average several")
     path = Path(args.models[0])
-    check_model(path)
+    out = args.out or (path if path.is_dir() else path.parent) / ONNX
+    if checkpoint := network_without_test(path):
+        from pipelines.features.network_encoder import load_network
+        from pipelines.labs.inference.export_onnx import export_pretrained
+
+        check_output(out, is_exported_onnx)
+        encoder = load_network(str(path), checkpoint, "cpu", args.backbone)
+        _print_onnx(out, export_pretrained(encoder.backbone, out))
+        return
     model = read_model(path, "cpu", args.backbone)
     if model.is_detector:
         raise ConfigError(f"{path}: expected a classifier of clips for ONNX, found a detector")
@@ -409,12 +418,15 @@ def _export_onnx(args: argparse.Namespace) -> None:
         write_bytes(out, student.graph)
         print_line(f"{out}: the student {folder}, whose README.md gives its accuracy")
         return
-    out = args.out or (path if path.is_dir() else path.parent) / ONNX
     check_output(out, is_exported_onnx)
     from pipelines.labs.inference.export_onnx import export_onnx
+
+    _print_onnx(out, export_onnx(model, out))
+
+
+def _print_onnx(out: Path, difference: float) -> None:
     from pipelines.models.onnx_runtime import REQUIREMENT
 
-    difference = export_onnx(model, out)
     print_line(f"{out} needs {REQUIREMENT}")
     print_line(f"{out}: onnxruntime and PyTorch differ by {difference:.1g} at most")
 

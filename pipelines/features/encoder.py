@@ -61,7 +61,7 @@ class Embedding:
         return replace(self, video=video)
 
     def class_cells(self) -> dict[str, Any]:
-        """Return the values of a table's `CLASS_COLUMNS`, which only a classifier has."""
+        """Return the values of a table's `ClassCells`, which only a classifier has."""
         return {}
 
 
@@ -159,7 +159,7 @@ class Encoder[Result: Embedding = Embedding](ABC):
             fps: Frame rate of the videos that are arrays.
         """
         if every is None:
-            yield from _in_order(self._try_video, check_videos(videos, fps), num_threads)
+            yield from self._in_order(self._try_video, check_videos(videos, fps), num_threads)
             return
         if every <= 0 or (shown is not None and shown <= 0):
             raise ConfigError(f"expected positive `every` and `shown`, found {every} and {shown}")
@@ -168,7 +168,7 @@ class Encoder[Result: Embedding = Embedding](ABC):
                 raise ConfigError("expected the path of a recording, found a video in memory")
             first = (num_known or {}).get(slashed(video), 0)
             parts = self._parts(video, every, max(every, shown or self.window_seconds), first)
-            yield from _in_order(self._try_window, parts, num_threads)
+            yield from self._in_order(self._try_window, parts, num_threads)
 
     def _video_result(self, video: str, path: Path) -> Result:
         """Wrap `encode`. A classifier overrides this and `_window_result`, to add its classes."""
@@ -192,7 +192,7 @@ class Encoder[Result: Embedding = Embedding](ABC):
                 is_single = False
             else:
                 checked.append(video)
-        with closing(_in_order(self._try_video, checked)) as results:
+        with closing(self._in_order(self._try_video, checked)) as results:
             usable_results = [usable(result) for result in results]
         return usable_results[0] if is_single else usable_results
 
@@ -227,16 +227,20 @@ class Encoder[Result: Embedding = Embedding](ABC):
         except (UnreadableVideoError, DatasetError, MachineError) as error:
             yield Unusable(slashed(video), error)
 
+    def _in_order[Item](
+        self,
+        function: Callable[[Item], Result | Unusable],
+        items: Iterable[Item],
+        num_threads: int | None = None,
+    ) -> Generator[Result | Unusable]:
+        """Map over items in parallel, in order; OpenCV, BLAS and PyTorch use one thread."""
+        num_threads = num_threads or min(MAX_THREADS, num_processors())
+        with single_threaded:
+            yield from self._finish(in_order(function, items, num_threads, limit_worker))
 
-def _in_order[Item, Result](
-    function: Callable[[Item], Result],
-    items: Iterable[Item],
-    num_threads: int | None = None,
-) -> Generator[Result]:
-    """Map `function` over items in parallel, in order; OpenCV, BLAS and PyTorch use one thread."""
-    num_threads = num_threads or min(MAX_THREADS, num_processors())
-    with single_threaded:
-        yield from in_order(function, items, num_threads, limit_worker)
+    def _finish(self, results: Iterator[Result | Unusable]) -> Iterator[Result | Unusable]:
+        """Complete the threads' results. A network on a GPU computes them here, in batches."""
+        return results
 
 
 def usable[Result](result: Result | Unusable) -> Result:

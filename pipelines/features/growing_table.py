@@ -10,7 +10,7 @@ import shutil
 import sqlite3
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from itertools import chain
 from pathlib import Path
@@ -53,10 +53,18 @@ log = logging.getLogger(__name__)
 class GrowingTable:
     """An `Output`. As a context manager it locks the table; only `merge` changes it.
 
-    `donors` are other tables of the same request, whose rows may be reused.
+    `donors` are other tables of the same request, whose rows may be reused. `stamp` is a job's
+    provenance.
     """
 
-    def __init__(self, path: Path, request: Request, donors: Sequence[Path] = ()) -> None:
+    def __init__(
+        self,
+        path: Path,
+        request: Request,
+        donors: Sequence[Path] = (),
+        stamp: Mapping[str, str] = {},
+    ) -> None:
+        self._stamp = stamp
         self.path, self.request, self._donors = path, request, donors
         self._parts = sibling(path, f"{path.name}.parts")
         self._schema = table_schema(bool(request.encoder.description.classes))
@@ -216,7 +224,7 @@ class GrowingTable:
     def _write(self, path: Path, batches: Iterable[Batch]) -> int:
         encoder = self.request.encoder
         values = json.dumps(self.request.segments() | encoder.class_settings)
-        stamp = encoder.description.as_stamp() | {"request": values}
+        stamp = {**self._stamp, **encoder.description.as_stamp(), "request": values}
         return write_batches(path, batches, self._schema, stamp)
 
     def _save_part(self, batches: Iterable[Batch] | None = None) -> None:

@@ -1,6 +1,7 @@
 """The features of a video network, with the same preprocessing as in the workflow's evaluation."""
 
-from collections.abc import Iterable, Sequence
+import dataclasses
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -13,7 +14,7 @@ from torch import Tensor
 
 from pipelines.features.clips.clip_dataset import ViewDataset, view_crops
 from pipelines.features.clips.transforms import Transform
-from pipelines.features.encoder import Encoder
+from pipelines.features.encoder import Embedding, Encoder, Unusable
 from pipelines.features.encoder_description import Description, as_settings
 from pipelines.features.network_config import NetworkConfig
 from pipelines.features.windows import FrameSource, Part
@@ -21,11 +22,20 @@ from pipelines.io.arrays import Arrays, FloatArray
 from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError
 from pipelines.io.file_identity import digest_of, file_digest
+from pipelines.io.threads import in_chunks
 from pipelines.models import encoder_files
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.device import device as device_named
 from pipelines.models.device import exclusive
-from pipelines.models.heads import Classifier, VideoScore, build_classifier, load_state, score_video
+from pipelines.models.heads import (
+    Classifier,
+    VideoScore,
+    as_embedding,
+    build_classifier,
+    load_state,
+    score_video,
+)
+from pipelines.models.memory import forward_in_parts
 from pipelines.models.pretrained import RULE, build_backbone, read_frames
 from pipelines.models.weights import load_stored_model
 from pipelines.settings.evaluation import PROBE_VIEWS, ViewsConfig
@@ -34,6 +44,7 @@ from pipelines.video.decoding import FrameArray, VideoReader, open_video
 from pipelines.video.frame_store import JpegFrames, to_jpeg
 
 UNTRAINED = "untrained"
+GPU_BATCH_SIZE = 8  # Videos or windows, of up to ten clips each.
 
 
 class VideoNetwork(FrameSource):
@@ -52,8 +63,8 @@ class VideoNetwork(FrameSource):
             self.network,
             {name: torch.from_numpy(np.array(array)) for name, array in arrays.items()},
         )
-        self._device = device_named(device)
-        self.network.eval().to(self._device)
+        self.device = device_named(device)
+        self.network.eval().to(self.device)
 
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
         frames = self.config.frames
@@ -76,8 +87,15 @@ class VideoNetwork(FrameSource):
         return views[0]["rgb"]
 
     def score_clips(self, clips: Tensor) -> VideoScore:
-        with exclusive(self._device):
+        with exclusive(self.device):
             return score_video(self.network, clips, self.config.test.average)
+
+    def mean_features(self, videos: Sequence[Tensor]) -> list[FloatArray]:
+        """Return each video's unit vector, from one batch of all their clips."""
+        with exclusive(self.device), torch.inference_mode():
+            features = forward_in_parts(self.network, torch.cat([*videos]), self.network.features)
+            by_video = torch.split(features.float().cpu(), [*map(len, videos)])
+        return [as_embedding(views)[0].numpy() for views in by_video]
 
     def frame_size(self) -> tuple[int, int]:
         """Return the height and width of the frames that clips are sampled from."""
@@ -123,20 +141,49 @@ class NetworkEncoder(Encoder):
         self.window_seconds = 1.5 * config.clip_seconds
 
     def encode(self, path: Path) -> FloatArray:
-        with self.backbone.open(path) as reader:
-            clips = self.backbone.clips(map(self.backbone.to_buffered, reader), reader.fps)
-        return self._encode_clips(clips)
+        return self._encode_clips(self._video_clips(path))
 
     def encode_window(self, parts: Sequence[Part]) -> FloatArray:
-        """Embed a window from as many clips as fit into it, and at least from its central clip."""
-        (part,) = parts
+        return self._encode_clips(self._window_clips(parts[0]))
+
+    def _video_clips(self, path: Path) -> Tensor:
+        with self.backbone.open(path) as reader:
+            return self.backbone.clips(map(self.backbone.to_buffered, reader), reader.fps)
+
+    def _window_clips(self, part: Part) -> Tensor:
+        """Return as many clips as fit into a window, and at least its central clip."""
         config, seconds = self.backbone.config, part.window.shown_to - part.window.shown_from
         num_clips = int(np.clip(seconds / config.clip_seconds, 1, config.test.num_clips))
         test = replace(config.test, num_clips=num_clips)
-        return self._encode_clips(self.backbone.clips(part.frames, part.fps, test))
+        return self.backbone.clips(part.frames, part.fps, test)
 
     def _encode_clips(self, clips: Tensor) -> FloatArray:
         return self.backbone.score_clips(clips).embedding.numpy()
+
+    # On a GPU, threads only prepare the clips, which take the embedding's place until `_finish`.
+
+    def _video_result(self, video: str, path: Path) -> Embedding:
+        if self.backbone.device.type == "cpu":
+            return super()._video_result(video, path)
+        return Embedding(video, self._video_clips(path).numpy())
+
+    def _window_result(self, video: str, parts: Sequence[Part]) -> Embedding:
+        if self.backbone.device.type == "cpu":
+            return super()._window_result(video, parts)
+        start, end, *_ = parts[0].window
+        return Embedding(video, self._window_clips(parts[0]).numpy(), start=start, end=end)
+
+    def _finish(self, results: Iterator[Embedding | Unusable]) -> Iterator[Embedding | Unusable]:
+        if self.backbone.device.type == "cpu":
+            yield from results
+            return
+        for batch in in_chunks(results, GPU_BATCH_SIZE):
+            clips = [torch.from_numpy(row.embedding) for row in batch if isinstance(row, Embedding)]
+            vectors = iter(self.backbone.mean_features(clips) if clips else ())
+            for row in batch:
+                if isinstance(row, Embedding):
+                    row = dataclasses.replace(row, embedding=next(vectors))
+                yield row
 
     def untrained(self) -> NetworkEncoder | None:
         """Return this network with random weights, as a baseline.

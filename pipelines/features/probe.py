@@ -4,6 +4,7 @@ import logging
 import tempfile
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from statistics import fmean
@@ -12,13 +13,16 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
+from pipelines.features.embed_videos import Request
 from pipelines.features.encoder import Encoder, Unusable
 from pipelines.features.evaluation.metrics import paired_difference, score_tests
 from pipelines.io.arrays import FloatArray
+from pipelines.io.atomic import atomic_path
 from pipelines.io.csv_rows import beginning_of, has_columns
 from pipelines.io.errors import (
     DatasetError,
     MachineError,
+    PipelineError,
     UnreadableVideoError,
 )
 from pipelines.io.parquet import read_columns
@@ -29,6 +33,7 @@ from pipelines.video.cut_segment import cut_segment
 from pipelines.video.datasets.manifest import ProbedVideo
 from pipelines.video.segments import MARKER, frames_of
 
+CACHE = Path("scratch/probe")  # An embedding for each encoder and clip.
 NUM_CUT_EVENTS = 32  # Maximum number of temporary event clips on disk.
 
 log = logging.getLogger(__name__)
@@ -78,7 +83,7 @@ class ProbeClips(NamedTuple):
 
 def probe_encoders(encoders: Sequence[Encoder[Any]], dataset: ProbeClips) -> ProbeEvaluation:
     """Fit and test a probe on each split, for the first encoder and for its baselines."""
-    embeddings, skipped = _embed(encoders, dataset.root, dataset.used_clips())
+    embeddings, skipped = embed_clips(encoders, dataset.root, dataset.used_clips())
     return probe_embeddings(embeddings, dataset._replace(skipped=dataset.skipped | skipped))
 
 
@@ -112,28 +117,43 @@ def is_probe_table(path: Path) -> bool:
     return {*columns} <= {*read_columns(path)}
 
 
-def _embed(
+def embed_clips(
     encoders: Sequence[Encoder[Any]], root: Path, clips: Sequence[ProbedVideo]
 ) -> tuple[dict[str, dict[str, FloatArray]], dict[str, str]]:
     """Return each encoder's embeddings by video id, and the error of each unreadable clip."""
-    models = {encoder.description.name: encoder for encoder in encoders}
-    embeddings: dict[str, dict[str, FloatArray]] = {name: {} for name in models}
-    skipped: dict[str, str] = {}
+    embeddings, skipped = dict[str, dict[str, FloatArray]](), dict[str, str]()
     has_events = any(MARKER in clip.video_id for clip in clips)
-    with Progress("embed", len(clips) * len(models), "clips") as progress:
-        for chunk in in_chunks(clips, NUM_CUT_EVENTS) if has_events else [clips]:
-            with tempfile.TemporaryDirectory() as folder:
-                files = dict(_as_files(root, chunk, Path(folder), skipped))
-                for name, model in models.items():
-                    for key, result in zip(files, model.results(files.values()), strict=True):
+    for encoder in encoders:
+        paths = {clip.video_id: _cache_path(encoder, clip) for clip in clips}
+        vectors = embeddings[encoder.description.name] = {}
+        for key, path in paths.items():
+            with suppress(OSError, ValueError, EOFError):
+                vectors[key] = np.load(path)
+        pending = [clip for clip in clips if clip.video_id not in vectors]
+        with Progress(f"embed with {encoder.description.name}", len(pending), "clips") as progress:
+            for chunk in in_chunks(pending, NUM_CUT_EVENTS) if has_events else [pending]:
+                with tempfile.TemporaryDirectory() as folder:
+                    files = dict(_as_files(root, chunk, Path(folder), skipped))
+                    for key, result in zip(files, encoder.results(files.values()), strict=True):
                         if not isinstance(result, Unusable):
-                            embeddings[name][key] = result.embedding
+                            vectors[key] = result.embedding
+                            _save(paths[key], result.embedding)
                         elif isinstance(result.error, MachineError):
                             raise result.error
                         else:
                             skipped[key if has_events else result.video] = str(result.error)
                         progress.advance()
     return embeddings, skipped
+
+
+def _cache_path(encoder: Encoder[Any], clip: ProbedVideo) -> Path:
+    content = f"{clip.checksum} {frames_of(clip.video_id)}"
+    return CACHE / f"{Request(encoder).key(content)}.npy"
+
+
+def _save(path: Path, vector: FloatArray) -> None:
+    with suppress(PipelineError), atomic_path(path) as partial:  # The folder may be read-only.
+        np.save(partial, vector)
 
 
 def _as_files(

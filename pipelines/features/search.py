@@ -66,7 +66,9 @@ def search(queries: Sequence[Embedding], tables: Sequence[FeatureTable], num: in
     for table in tables:
         for batch in table.batches():
             cells = batch.drop_columns("embedding")
-            for ranking, scores in zip(rankings, query_vectors @ vectors_of(batch).T, strict=True):
+            for ranking, scores in zip(
+                rankings, query_vectors @ vectors_of(batch, table.path).T, strict=True
+            ):
                 collector.add(ranking, table, cells, scores)
     if replaced := [path for path, is_changed in collector.paths.values() if is_changed]:
         names = listed(replaced, 5)

@@ -30,8 +30,7 @@ from pipelines.io.upgrade.shards import TABLE_FORMAT
 from pipelines.io.upgrade.video_versions import table_versions
 from pipelines.video.video_versions import UNKNOWN, Version, is_replaced
 
-CLASS_COLUMNS = ("predicted", "probabilities")
-BATCH_SIZE = 1000  # Rows in memory at a time, and in a row group.
+BATCH_SIZE = 500  # Rows in memory at a time, and in a row group.
 # The only metadata that pandas keeps, if a user adds a column and saves the table again.
 PANDAS_ATTRS = "PANDAS_ATTRS"
 
@@ -41,26 +40,33 @@ type Batch = pa.RecordBatch
 class FeatureRow(NamedTuple):
     """Embeddings of a dataset's videos. `motion embed` writes the same table.
 
-    Only a classifier's table has `predicted` and `probabilities`. The file's stamp (metadata) has
-    the name of the `encoder`; `model`, the digest of its weights; its `settings` and any `classes`,
-    as JSON; `request`, with the lengths of segments and windows; and `folder`, the base of the
-    paths.
+    The file's stamp (metadata) also has the name of the `encoder`; `model`, the digest of its
+    weights; its `settings` and any `classes`, as JSON; `request`, with the lengths of segments and
+    windows; and `folder`, the base of the paths.
     """
 
     video_id: str  # Id of the video, or its path if it belongs to no dataset.
     video: str  # Path of the file, relative to the stamp's `folder`.
     start: float  # Start of a segment of a recording, in seconds; null for whole videos.
     end: float  # End of the segment, in seconds; null for whole videos.
-    predicted: str  # The most probable class; empty for an out-of-distribution video.
-    probabilities: list[float]  # Probability of each class; they sum to 1.
     embedding: list[float]  # A unit vector. Similar videos have a large dot product.
     digest: str  # Hash of the video's content; empty in the workflow's predictions.
     status: str  # The file's size and times, which save computing that hash again.
 
 
+class ClassCells(NamedTuple):
+    """A classifier's table also has these columns."""
+
+    predicted: str  # The most probable class; empty for an out-of-distribution video.
+    probabilities: list[float]  # Probability of each class; they sum to 1.
+
+
 def table_schema(has_classes: bool) -> pa.Schema:
-    fields = schema_of(FeatureRow)
-    return pa.schema(field for field in fields if has_classes or field.name not in CLASS_COLUMNS)
+    schema = schema_of(FeatureRow)
+    # Values that can't be null are written in two thirds of the time.
+    vectors = pa.field("embedding", pa.list_(pa.field("element", pa.float32(), nullable=False)))
+    schema = schema.set(schema.get_field_index("embedding"), vectors)
+    return pa.schema([*schema, *(schema_of(ClassCells) if has_classes else ())])
 
 
 def has_embeddings(path: Path) -> bool:
@@ -69,9 +75,11 @@ def has_embeddings(path: Path) -> bool:
     Raises:
         NewerFormatError: If a later release wrote it.
     """
-    with suppress(ContractError, ValueError):
-        has_columns = {"video", "start", "end", "embedding"} <= {*read_columns(path)}
-        return has_columns and {"model", "folder"} <= _read_stamp(path).keys()
+    with suppress(ContractError, ValueError, FileNotFoundError):
+        if {"video", "start", "end", "embedding"} <= {*read_columns(path)}:
+            names = [field for field in pq.read_schema(path) if field.name in ("video", "video_id")]
+            are_texts = all("string" in str(field.type) for field in names)
+            return {"model", "folder"} <= _read_stamp(path).keys() and are_texts
     return False
 
 
@@ -98,9 +106,14 @@ def with_texts(batch: Batch, **columns: Sequence[str]) -> Batch:
     return batch
 
 
-def vectors_of(batch: Batch) -> FloatArray:
+def vectors_of(batch: Batch, path: Path) -> FloatArray:
     """Return the column `embedding` as a matrix (rows, E)."""
-    return np.asarray(batch["embedding"].flatten(), np.float32).reshape(len(batch), -1)
+    with suppress(pa.ArrowException):
+        column = batch["embedding"].cast(pa.list_(pa.float32()))
+        lengths = set(column.value_lengths().to_pylist())
+        if len(lengths) == 1 and all(lengths):
+            return np.asarray(column.flatten(), np.float32).reshape(len(batch), -1)
+    raise ConfigError(f"{path}: expected lists of numbers of one length in the column embedding")
 
 
 def write_batches(
@@ -175,9 +188,8 @@ class FeatureTable:
 
     def added_fields(self) -> list[pa.Field]:
         """Return the columns that a user has added."""
-        return [
-            field for field in pq.read_schema(self.path) if field.name not in FeatureRow._fields
-        ]
+        usual = table_schema(has_classes=True).names
+        return [field for field in pq.read_schema(self.path) if field.name not in usual]
 
     def batches(self, columns: Sequence[str] | None = None) -> Iterator[Batch]:
         """Yield the rows in batches, which always have `digest` and `status`."""

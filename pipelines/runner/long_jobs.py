@@ -21,7 +21,7 @@ MIN_MARGIN = 1.25  # Warn if the time limit is below this multiple of the estima
 # Rules, besides trainings, that resume from a checkpoint or from their finished videos.
 RESUMING_RULES = {
     *("train_network", "train_student", "extract_student_inputs"),
-    *("describe_motion", "describe_looks", "encode_videos"),
+    *("describe_motion", "describe_looks", "encode_videos", "embed_shard"),
 }
 
 log = logging.getLogger(__name__)

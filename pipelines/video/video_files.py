@@ -141,10 +141,11 @@ def files_below(root: Path) -> Iterator[Path]:
     return map(Path, entries_below(root))
 
 
-def input_files(root: Path) -> Iterator[Path]:
-    """Yield the files below `root`, except those in the workflow's output folders."""
+def input_files(root: Path, without: Collection[str] = ()) -> Iterator[Path]:
+    """Yield the files below `root`, except the workflow's outputs and the extensions `without`."""
     outputs = tuple(f"{Path.cwd() / name}{os.sep}" for name in OUTPUT_FOLDERS)
-    return (file for file in files_below(root) if not str(file.absolute()).startswith(outputs))
+    files = (Path(e) for e in entries_below(root) if os.path.splitext(e.name)[1] not in without)
+    return (file for file in files if not str(file.absolute()).startswith(outputs))
 
 
 def describe_ignored_files(

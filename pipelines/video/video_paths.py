@@ -23,11 +23,11 @@ log = logging.getLogger(__name__)
 
 
 class FolderContent(NamedTuple):
-    recordings: list[Path]
+    recordings: list[str]
     companions: list[Path]  # Other files that belong there, and are not reported as ignored.
 
 
-def _with_tables(folder: Path, videos: list[Path]) -> FolderContent:
+def _with_tables(folder: Path, videos: list[str]) -> FolderContent:
     return FolderContent(videos, [*folder.glob("*.csv")])
 
 
@@ -43,7 +43,7 @@ def listed_paths(paths: Sequence[str]) -> list[str]:
 
 def list_videos(
     paths: Sequence[str],
-    complete: Callable[[Path, list[Path]], FolderContent] = _with_tables,
+    complete: Callable[[Path, list[str]], FolderContent] = _with_tables,
     kind: str = "videos",
 ) -> list[str]:
     """Expand folders into the videos that they contain, each once; check that files exist.
@@ -57,13 +57,15 @@ def list_videos(
     stems = Counter(Path(path).stem.lower() for path in paths)
     for path in paths:
         if Path(path).is_dir():
-            in_folder = [Path(path) / file.path for file in find_video_files(Path(path))]
+            # Join strings: creating a `Path` takes longer than listing a file.
+            start = slashed(Path(path, "_"))[:-1]
+            in_folder = [start + file.path for file in find_video_files(Path(path))]
             if not in_folder and frames_in(Path(path)):
                 videos.append(path)
                 continue
             recordings, expected = complete(Path(path), in_folder)
-            videos += map(str, recordings)
-            expected += {recording.with_name(PAUSES_FILE) for recording in recordings}
+            videos += recordings
+            expected += (Path(name, PAUSES_FILE) for name in {*map(os.path.dirname, recordings)})
             remarks.append(describe_ignored_files(Path(path), expected=expected))
         elif len(paths) > 1 and is_overlay(path, stems):
             remarks.append(f"skipped {path}, a tracker's rendering of another video")

@@ -28,6 +28,7 @@ from pipelines.features.clustering.cluster_vectors import (
 from pipelines.features.clustering.fit_clusters import read_clusters
 from pipelines.features.flow.edge_store import EDGE_INDEX_SCHEMA, EdgeStore
 from pipelines.features.flow.extract_flow import FlowStore
+from pipelines.features.table_store import FeatureTable
 from pipelines.features.trajectories.boxes_store import BoxesTable
 from pipelines.features.trajectories.encode_fisher import stream_vectors
 from pipelines.features.trajectories.fit_encoder import read_encoder
@@ -152,6 +153,7 @@ READERS: dict[str, Callable[[Path], object]] = {
     "detections": read_detections,
     "student targets": lambda path: read_rows(path, StudentTarget, "a rule"),
     "results": read_results,
+    "embeddings": lambda path: [*FeatureTable(path).batches()],
     "row runs": lambda path: read_table(path, ROW_RUNS_SCHEMA, "a rule"),
     "runs": lambda path: read_table(path, RUNS_SCHEMA, "a rule"),
 }

@@ -49,6 +49,7 @@ UNCOMPARED = (
     *("learn_fast_detector", "export_fast_model"),
     *("export_network", "record_pretraining"),  # They copy a network, a figure and a manifest.
     "extract_images",  # It only compresses the frames, flow and edges that are compared here.
+    *("embed_shard", "join_embeddings"),  # Their vectors are compared with `motion embed`'s.
 )
 
 

@@ -151,7 +151,7 @@ def is_exported_onnx(path: Path) -> bool:
     except DecodeError:
         return False
     names = [value.name for value in (*graph.input, *graph.output)]
-    return names == ["frames", "probabilities", "embedding"]
+    return names in (["frames", "probabilities", "embedding"], ["frames", "embedding"])
 
 
 def write_model(folder: Path, config: ModelConfig, arrays: Arrays, card: str) -> None:

@@ -65,7 +65,7 @@ def check_model(path: Path) -> None:
     if network_without_test(path):
         raise ConfigError(
             f"{path}: expected a model, found a network without a tested classifier. Use it with "
-            "`motion embed`, `motion search` or `motion export --format pt2`, or create a model "
+            "`motion embed`, `motion search` or `motion export --format onnx`, or create a model "
             "with `motion train`"
         )
     nearby = [
@@ -87,12 +87,15 @@ def video_paths(paths: Sequence[str], tracks: TracksAlone = "never") -> list[str
     from pipelines.video.tracker_names import is_track_file
     from pipelines.video.video_paths import FolderContent, list_videos
 
-    def with_tracks(folder: Path, videos: list[Path]) -> FolderContent:
+    def with_tracks(folder: Path, videos: list[str]) -> FolderContent:
+        alone = []
         if tracks == "also" or (tracks == "instead" and not videos):
-            videos = [*videos, *tracks_without_video(folder, videos)]
+            alone = [*tracks_without_video(folder, [*map(Path, videos)])]
+        recordings = [*videos, *map(str, alone)]
         # Beside track files, report any unrecognised CSV: it may be a damaged track file.
-        tables = "annotations.csv" if any(map(is_track_file, videos)) else "*.csv"
-        return FolderContent(videos, [*folder.glob(tables), *list_track_inputs(folder, videos)])
+        tables = "annotations.csv" if any(map(is_track_file, alone)) else "*.csv"
+        inputs = list_track_inputs(folder, map(Path, recordings))
+        return FolderContent(recordings, [*folder.glob(tables), *inputs])
 
     if tracks == "never":
         return list_videos(paths, with_tracks)

@@ -52,7 +52,7 @@ def read_results(path: Path) -> list[Prediction]:
         )
         for batch in table.batches()
         for row, embedding in zip(
-            batch.drop_columns("embedding").to_pylist(), vectors_of(batch), strict=True
+            batch.drop_columns("embedding").to_pylist(), vectors_of(batch, path), strict=True
         )
     ]
 

@@ -34,6 +34,7 @@ from pipelines.video.tracker_names import (
 from pipelines.video.video_files import (
     ULTRALYTICS_FOLDER,
     ULTRALYTICS_RUNS,
+    USUAL,
     find_video_files,
     input_files,
     plain_path,
@@ -268,11 +269,13 @@ def _named_files(folder: Path) -> Iterator[tuple[Path, list[str]]]:
             yield path, video_stems(path.stem)
 
 
-def list_track_inputs(root: Path, recordings: Collection[Path]) -> list[Path]:
+def list_track_inputs(root: Path, recordings: Iterable[Path]) -> list[Path]:
     """Return the track files of the recordings below `root`, with their auxiliary files."""
-    tables = [file for file in input_files(root) if is_track_file(file) or file.suffix == ".txt"]
+    others = input_files(root, without=USUAL)
+    tables = [file for file in others if is_track_file(file) or file.suffix == ".txt"]
     if not tables:
         return []  # Return early, since matching would be slow in a large dataset of clips.
+    recordings = [*recordings]
     videos = {presumed_video(path.as_posix()) for path in filter(is_track_file, recordings)}
     paths = {path for files in candidate_files(recordings).values() for path in files}
     paths.update(file for file in tables if presumed_video(file.as_posix()) in videos)

@@ -3,6 +3,8 @@
 from pathlib import Path
 from typing import Literal
 
+from pipelines.features.builtin import Builtin
+from pipelines.features.encoder_names import BUILTIN
 from pipelines.features.flow.raft import published_checkpoint
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, run
@@ -27,7 +29,9 @@ def main(args: FetchWeights) -> None:
 
 
 def _fetch(name: str) -> None:
-    if "/" not in name:
+    if name == BUILTIN:
+        Builtin()
+    elif "/" not in name:
         published_checkpoint(name.removeprefix("raft-"))
     elif not Path(folder_or_name(name)).is_dir():
         read_processor(name)

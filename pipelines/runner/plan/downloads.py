@@ -10,6 +10,7 @@ from pathlib import Path
 
 from snakemake.io import ancient
 
+from pipelines.features.encoder_names import BUILTIN
 from pipelines.io.file_identity import digest_of
 from pipelines.models.hub import NAME_PATTERN
 from pipelines.runner.plan.flow import flow_of_edges
@@ -31,7 +32,9 @@ def download_flags(job: Job) -> list[str]:
 
 
 def _published_weights(settings: Section) -> str:
-    """Return an encoder's name on huggingface.co, `raft-VARIANT`, or "" if a job needs neither."""
+    """Return an encoder's name on huggingface.co, `raft-VARIANT`, `builtin`, or "" for none."""
+    if settings.get("model") == BUILTIN:
+        return BUILTIN
     if encoder := settings.get("encoder"):
         is_on_hub = re.fullmatch(NAME_PATTERN, encoder) and not Path(encoder).is_dir()
         return str(encoder) if is_on_hub else ""

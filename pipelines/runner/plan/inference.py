@@ -1,11 +1,21 @@
-"""Settings for `rules/inference.smk`: the exported model and its predictions."""
+"""Settings for `rules/inference.smk`: the exported model, its predictions, and embeddings."""
 
 import json
 from contextlib import suppress
 from pathlib import Path
 
+from pipelines.features.encoder_names import (
+    MODEL_CONFIG,
+    is_builtin,
+    is_model_folder,
+    is_published_encoder,
+    only_embeds,
+)
 from pipelines.io.code_files import is_reference
 from pipelines.io.errors import ConfigError
+from pipelines.io.file_identity import digest_if_present
+from pipelines.labs.inference.paths import check_model
+from pipelines.models.encoder_files import local_digests
 from pipelines.papers.tables.runs_store import RunConfig
 from pipelines.runner.plan.classifiers import MOTION, described, features_folder, looks_folder
 from pipelines.runner.plan.datasets import MODEL_SUBSETS, STUDENT_SUBSETS
@@ -21,6 +31,9 @@ from pipelines.settings.methods import (
     ROWS_WITHOUT_NETWORK,
 )
 from pipelines.settings.sections import Section
+
+# The files that decide the features of a model folder, or of a pretrained network's folder.
+MODEL_FILES = (MODEL_CONFIG, "model.pt", "frames.json")
 
 
 def export_model(plan: Plan, target: str) -> Stage:
@@ -102,3 +115,27 @@ def predict_videos(plan: Plan, target: str, dataset: str, shard: str) -> Stage:
         stored["networks"] = [run.model for run in _first_runs(plan, target).values()]
     root = plan.root(dataset)  # Hash the dataset's root, since predictions contain file paths.
     return Stage({"model": f"results/{target}_model", "root": root}, content=root, **stored)
+
+
+def embed_shard(plan: Plan, features: str, dataset: str) -> Stage:
+    check_whole_videos(plan, dataset)
+    settings = plan.settings.features[features]
+    model, root = settings["model"], plan.root(dataset)
+    if is_published_encoder(model):
+        # A job waits for the download of its `encoder`.
+        return Stage(
+            settings | {"root": root, "encoder": model}, content=[root, *local_digests(model)]
+        )
+    if not only_embeds(model):
+        check_model(Path(model))
+    files = [Path(model), *map(Path(model).joinpath, MODEL_FILES)]
+    return Stage(settings | {"root": root}, content=[root, *map(digest_if_present, files)])
+
+
+def gpus_for_features(plan: Plan, features: str) -> int:
+    """Return 1 for an encoder that runs in PyTorch, else 0."""
+    model = plan.settings.features[features]["model"]
+    if is_model_folder(model) and not is_published_encoder(model):
+        members = json.loads(Path(model, MODEL_CONFIG).read_bytes())["members"]
+        return int(any(member["type"] in ("network", "encoder") for member in members))
+    return int(not is_builtin(model))

@@ -95,6 +95,7 @@ def wildcard_patterns(
         "artifact": artifacts.PATTERN,
         "images": "|".join(artifacts.IMAGES),
         "pool": NAME,
+        "features": NAME,
         "pretext": "|".join(PAPER_METHODS),
         "role": "test|validation",
         "labelled": "labelled|unlabelled|student",

@@ -194,3 +194,38 @@ def test_a_model_after_the_videos_is_named(folder, videos):
 
     with pytest.raises(ConfigError, match="model first"):
         main.main(args)
+
+
+def test_a_list_of_videos_is_embedded_and_several_tables_give_a_table_of_hits(motion, videos):
+    Path("list.txt").write_text(f"{videos}/0.avi\r\n\r\n{videos}/1.avi\n")
+    motion("embed", "list.txt", "-o", "a.parquet")
+    motion("embed", videos / "2.avi", "-o", "b.parquet")
+    search = "search", videos / "3.avi", "--in", "a.parquet", "--in", "b.parquet"
+
+    for _ in range(2):
+        motion(*search, "-o", "hits.csv")
+
+    hits = pd.read_csv("hits.csv")
+    assert sorted(Path(video).name for video in hits["video"]) == ["0.avi", "1.avi", "2.avi"]
+    assert hits["rank"].tolist() == [1, 2, 3]
+    assert hits["similarity"].is_monotonic_decreasing
+    with pytest.raises(SystemExit):
+        motion(*search, "-n", "-1")
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems have only Unicode names")
+def test_names_that_are_not_utf8_are_embedded_and_searched(motion, videos):
+    names = [os.fsdecode(name) for name in (b"\xe4.avi", b"\xf6.avi")]
+    for number, name in enumerate(names):
+        shutil.copy(videos / f"{number}.avi", name)
+    for _ in range(2):
+        motion("embed", *names, "-o", "a.parquet")
+
+    _, hit, _ = motion("search", names[0], "--in", "a.parquet")
+
+    assert hit.split()[1] == "\\xf6.avi"
+
+
+def test_too_many_segments_are_refused(motion, videos):
+    with pytest.raises(SystemExit, match="none"):
+        motion("embed", videos / "0.avi", "--every", "0.0001ms", "-o", "features/")

@@ -1,15 +1,20 @@
+import os
 import shutil
+import subprocess
+import sys
 from dataclasses import asdict
 from pathlib import Path
 
 import msgspec
+import numpy as np
 import pandas as pd
 import pytest
+import torch
 
 from pipelines import evaluate, load_model
 from pipelines.cli import probe_clips, probe_features
 from pipelines.cli.main import build_parser, main
-from pipelines.features.network_encoder import load_network
+from pipelines.features.network_encoder import NetworkEncoder, load_network
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.io.file_identity import file_digest
 from pipelines.models.heads import build_classifier
@@ -23,6 +28,7 @@ from pipelines.video.datasets.pretraining_videos import (
 )
 from pipelines.video.probe_videos import part_of, probe_file
 from pipelines.video.segments import segment_id
+from tests.simulated_cuda.machines import with_gpus
 
 pytestmark = pytest.mark.slow
 
@@ -178,3 +184,82 @@ def test_events_are_clips_and_a_pretraining_recording_is_not_tested(make_video):
     assert sorted(table[["group", "start_frame", "end_frame"]].to_numpy().tolist()) == [
         [group, *frames] for group in "12" for frames in ([0, 12], [18, 36])
     ]
+
+
+def test_the_probe_embeds_each_clip_once(monkeypatch):
+    first = evaluate("net", "clips", new_clips=True)
+    monkeypatch.setattr(NetworkEncoder, "encode", None)
+
+    pd.testing.assert_frame_equal(evaluate("net", "clips", new_clips=True).scores, first.scores)
+
+
+def test_our_table_is_scored_like_its_network_without_the_clips_that_it_saw(make_video):
+    pretrain_on(Path("clips", CLIPS[2]))
+    main(build_parser().parse_args(["embed", "net", "clips", "-o", "t.parquet"]))
+
+    main(build_parser().parse_args(["evaluate", "t.parquet", "clips", "-o", "scored.csv"]))
+
+    table, direct = pd.read_csv("scored.csv"), evaluate("net", "clips").predictions
+    columns = ["video", "split", "predicted"]
+    assert table.query("features == 't.parquet'")[columns].to_numpy().tolist() == (
+        direct.query("features == 'net'")[columns].to_numpy().tolist()
+    )
+    Path("net").rename("moved")
+    with pytest.raises(DatasetError, match="new_clips"):
+        evaluate("t.parquet", "clips")
+    make_video(Path("clips", CLIPS[0]), num_frames=24, seed=50)
+    with pytest.raises(DatasetError, match=CLIPS[0]):
+        evaluate("t.parquet", "clips", new_clips=True)
+
+
+@pytest.mark.parametrize("start", ["", "clips/"])
+def test_another_programs_table_is_compared_with_builtin(start):
+    vectors = [[float(name[0] == "a"), 0.1 * number] for number, name in enumerate(CLIPS)]
+    table = pd.DataFrame({"video": [start + name for name in CLIPS], "embedding": vectors})
+    table.to_parquet("t.parquet")
+
+    evaluation = evaluate("t.parquet", "clips")
+
+    assert (evaluation.accuracy, evaluation.num_pretrained_on) == (1, None)
+    assert [*evaluation.scores.index] == ["t.parquet", "builtin"]
+    faults = [[*vectors[:-1], last] for last in ([1.0], [1.0, float("nan")], None)]
+    unfit = [table[1:], pd.concat([table, table]), table[["video"]], table.assign(embedding="x")]
+    for other in (*unfit, *(table.assign(embedding=column) for column in faults)):
+        other.to_parquet("t.parquet")
+        with pytest.raises((ConfigError, DatasetError), match="parquet"):
+            evaluate("t.parquet", "clips")
+
+
+def test_a_pretrained_network_is_exported_to_onnx():
+    import onnxruntime
+
+    main(build_parser().parse_args(["export", "net", "--format", "onnx"]))
+
+    encoder = load_model("net", "cpu")
+    frames = np.random.default_rng(0).integers(0, 256, (3, 2, 24, 32, 3), np.uint8)
+    (embedding,) = onnxruntime.InferenceSession("net/model.onnx").run(None, {"frames": frames})
+    (transform,) = encoder.backbone.transforms()
+    expected = encoder.backbone.score_clips(transform(torch.from_numpy(frames))).embedding
+    np.testing.assert_allclose(embedding, expected, atol=1e-3)
+
+
+def test_a_gpu_gets_several_videos_at_once():
+    code = f"""
+import numpy as np
+from pipelines import load_model
+encoder, sizes = load_model("net", "cuda"), []
+encoder.backbone.network.backbone.register_forward_hook(lambda *call: sizes.append(len(call[2])))
+rows = [*encoder.results(["missing.avi", *(f"clips/{{name}}" for name in {CLIPS})])]
+np.save("whole.npy", [row.embedding for row in rows[1:]])
+np.save("windows.npy", [row.embedding for row in encoder.timeline("clips/{CLIPS[0]}", 0.2)])
+print(max(sizes))
+"""
+    gpu = with_gpus(os.environ, "RTX 4090")
+
+    num_clips = int(subprocess.check_output([sys.executable, "-c", code], env=gpu))
+
+    encoder, paths = load_model("net", "cpu"), [Path("clips", name) for name in CLIPS]
+    windows = [row.embedding for row in encoder.timeline(paths[0], 0.2)]
+    assert num_clips > encoder.backbone.config.test.num_clips
+    np.testing.assert_allclose(np.load("whole.npy"), encoder.embed(paths), atol=1e-4)
+    np.testing.assert_allclose(np.load("windows.npy"), windows, atol=1e-4)

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
 from pipelines.cli.arguments import (
+    add_half,
     add_machine_options,
     add_model,
     is_table,
@@ -57,6 +58,7 @@ def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -
         help="state that no clip comes from a network's pretraining videos, if those are "
         "unavailable",
     )
+    add_half(parser)
     add_machine_options(parser)
 
 
@@ -66,6 +68,7 @@ def evaluate(
     out: str | Path | None = None,
     *,
     new_clips: bool = False,
+    by: str | None = None,
 ) -> Evaluation | ProbeEvaluation:
     """Score a model on a folder of labelled clips, as `motion evaluate` does.
 
@@ -82,6 +85,7 @@ def evaluate(
         out: File for each clip's label and prediction: .csv or .parquet.
         new_clips: State that no clip comes from a network's pretraining videos. A probe needs
             this if it can't search them all.
+        by: "motion" or "appearance", to score that half of `builtin` beside the whole.
 
     Raises:
         PipelineError: If no readable clip has one of the model's classes, if the model was
@@ -111,14 +115,16 @@ def evaluate(
             "expected a classifier of clips, found an event detector; search annotated recordings "
             "with `motion find`, and score the result with `motion compare`"
         )
+    if isinstance(model, Encoder):
+        model.description.check_half(by)
     evaluation: Evaluation | ProbeEvaluation
     with explain_permission_error(folder.name):
         check_folders(folder)
         options = read_dataset_options(folder)
         if not isinstance(model, Encoder):
-            evaluation = probe_table(Path(model), options, new_clips)
+            evaluation = probe_table(Path(model), options, new_clips, by)
         elif not isinstance(model, Model):
-            evaluation = probe_features(model, options, new_clips=new_clips)
+            evaluation = probe_features(model, options, new_clips=new_clips, by=by)
         else:
             warn_of_unused("on a classifier", new_clips=new_clips)
             labelled, remarks = read_clip_labels(options, model.classes)
@@ -135,7 +141,7 @@ def _evaluate(args: argparse.Namespace) -> None:
     from pipelines.labs.inference.score_clips import Evaluation
 
     model = args.model if is_table(args.model) else load_given_model(args, args.device)
-    evaluation = evaluate(model, args.clips, args.out, new_clips=args.new_clips)
+    evaluation = evaluate(model, args.clips, args.out, new_clips=args.new_clips, by=args.by)
     if isinstance(evaluation, Evaluation):
         lines = _summary(evaluation, cast("Model", model).config.training_date)
     else:

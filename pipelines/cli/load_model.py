@@ -31,7 +31,7 @@ def load_model(
         >>> model.predict("clip.mp4").probabilities  # doctest: +SKIP
         {'kick': 0.93, 'punch': 0.07}
         >>> load_model("builtin").embed(["a.mp4", "b.mp4"]).shape  # doctest: +SKIP
-        (2, 2432)
+        (2, 3296)
     """
     name = slashed(path)
     if is_builtin(name):

@@ -39,6 +39,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from pipelines.cli import download, evaluate, extract, label, make, pretrain, recordings, train
 from pipelines.cli.arguments import (
     add_backbone_option,
+    add_half,
     add_machine_options,
     add_model,
     apply_machine_options,
@@ -155,6 +156,7 @@ def build_parser() -> argparse.ArgumentParser:
     search = commands.add_parser("search", help="find the videos most similar to a query")
     search.set_defaults(command=_search, only_embeds=True, has_default_model=True)
     add_model(search)
+    add_half(search)
     add_machine_options(search)
     _add_paths(search, "QUERY")
     search.add_argument(
@@ -344,10 +346,11 @@ def _search(args: argparse.Namespace) -> None:
     wants_table = args.out.suffix in (".csv", ".parquet")
     check_output(args.out, is_hit_table if wants_table else is_search_page)
     tables = [table for path in args.index for table in open_tables(path)]
-    encoder = _load_for_videos(args)
+    encoder = _load_for_videos(args).for_table(tables[0].description)
+    encoder.description.check_half(args.by)
     for table in tables:
         table.check_encoder(encoder.description)
-    rankings = search(_results(encoder, args.videos), tables, args.num)
+    rankings = search(_results(encoder, args.videos), tables, args.num, args.by)
     if wants_table:
         from pipelines.labs.inference.predict_videos import write_class_table
 

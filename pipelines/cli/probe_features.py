@@ -11,6 +11,7 @@ from pipelines.cli.probe_clips import MAX_SEARCHED_VIDEOS, list_probe_clips, uns
 from pipelines.features.builtin import Builtin
 from pipelines.features.clip_vectors import read_clip_vectors
 from pipelines.features.encoder import Encoder
+from pipelines.features.encoder_description import Description
 from pipelines.features.encoder_names import BUILTIN, is_published_encoder, network_without_test
 from pipelines.features.probe import (
     ProbeClips,
@@ -18,6 +19,7 @@ from pipelines.features.probe import (
     embed_clips,
     probe_embeddings,
     probe_encoders,
+    with_half,
 )
 from pipelines.features.table_store import FeatureTable, has_embeddings
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError, listed, option
@@ -31,7 +33,11 @@ log = logging.getLogger(__name__)
 
 
 def probe_features(
-    encoder: Encoder[Any], options: CsvOptions, only_split: str = "", new_clips: bool = False
+    encoder: Encoder[Any],
+    options: CsvOptions,
+    only_split: str = "",
+    new_clips: bool = False,
+    by: str | None = None,
 ) -> ProbeEvaluation:
     """Cross-validate a linear probe, or test it on `only_split`, which pretraining held out."""
     dataset, knows_videos = _list_clips(
@@ -40,13 +46,16 @@ def probe_features(
     encoders = [encoder, *filter(None, [encoder.untrained()])]
     if encoder.description.name != BUILTIN:
         encoders += _baselines()
-    evaluation = probe_encoders(encoders, dataset)
+    evaluation = probe_encoders(encoders, dataset, by)
     return evaluation if knows_videos else replace(evaluation, num_pretrained_on=None)
 
 
-def probe_table(path: Path, options: CsvOptions, new_clips: bool = False) -> ProbeEvaluation:
+def probe_table(
+    path: Path, options: CsvOptions, new_clips: bool = False, by: str | None = None
+) -> ProbeEvaluation:
     """Cross-validate a linear probe on a table of features, and compare it with `builtin`."""
     name, checkpoint = path.as_posix(), None
+    description = Description(name, "")
     if is_ours := has_embeddings(path):
         description = FeatureTable(path).description
         checkpoint = network_without_test(Path(description.name)) if description.name else None
@@ -59,6 +68,7 @@ def probe_table(path: Path, options: CsvOptions, new_clips: bool = False) -> Pro
                 "classifier, or can't be found from here. Evaluate that model instead, or, if no "
                 f"clip comes from those videos, say so with {option('new_clips')}"
             )
+    description.check_half(by)
     dataset, knows_videos = _list_clips(name, checkpoint, options, "", new_clips)
     clips = dataset.used_clips()
     if any(MARKER in clip.video_id for clip in clips):
@@ -80,7 +90,7 @@ def probe_table(path: Path, options: CsvOptions, new_clips: bool = False) -> Pro
             )
     baselines, skipped = embed_clips(_baselines(), dataset.root, clips)
     dataset.skipped.update(skipped)
-    evaluation = probe_embeddings({name: vectors} | baselines, dataset)
+    evaluation = probe_embeddings(with_half({name: vectors} | baselines, description, by), dataset)
     knows_videos = knows_videos and is_ours and bool(checkpoint or is_published)
     return evaluation if knows_videos else replace(evaluation, num_pretrained_on=None)
 

@@ -1,10 +1,10 @@
-"""The `builtin` embedding: the default classifier's input features, which need no training.
+"""The `builtin` embedding, which needs no training.
 
-A vector has two halves of equal length: flow histograms on a space-time grid, and five statistics
-of DINOv2's patch features. Nothing is centred, so a vector depends on its video alone.
+A vector has two halves of equal length: the `motion_vector`, and five statistics of DINOv2's patch
+features. Nothing is fitted or centred, so a vector depends on its video alone.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -24,62 +24,110 @@ from pipelines.features.encoder import Encoder
 from pipelines.features.encoder_description import Description
 from pipelines.features.encoder_names import BUILTIN
 from pipelines.features.fetch_encoder import download_weights, read_weights
-from pipelines.features.frame_sources import AppearanceSource, MotionSource
-from pipelines.features.motion_grid import MOTION, NUM_DIRECTIONS, in_parts
-from pipelines.features.motion_volume import frame_size, motion_volume, usual_fps, volume_of
-from pipelines.features.windows import Part
+from pipelines.features.frame_sources import AppearanceSource, warn_of_few_frames
+from pipelines.features.motion_grid import SHAPE, in_parts
+from pipelines.features.motion_vector import (
+    FINE_GRID,
+    FRAME_SIZE,
+    NUM_FEATURES,
+    fine_histograms,
+    motion_vector,
+)
+from pipelines.features.motion_volume import motion_volume, open_motion, usual_fps
+from pipelines.features.motion_windows import timed_motion
+from pipelines.features.windows import FrameSource, Part
 from pipelines.io.arrays import Arrays, FloatArray, unit
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.file_identity import digest_of, sampled_digest
+from pipelines.io.threads import num_processors
+from pipelines.io.upgrade import builtin_vectors
 from pipelines.io.user_cache import cache_folder
 from pipelines.models import dinov2_int8
 from pipelines.models.encoder_files import read_config
 from pipelines.models.hub import REVISIONS
-from pipelines.settings.values import MOTION_HEIGHT
+from pipelines.video.bars import content_region
+from pipelines.video.decoding import TimedFrame, VideoReader
 
-# Stored embeddings carry this digest. If the vectors ever change, they need a new model name.
-DIGEST = digest_of(b"builtin")
+# If the vectors change, raise this, and keep the former version searchable in `for_table`.
+VERSION = 2
+DIGEST = digest_of(f"{BUILTIN} {VERSION}".encode())
 DINOV2 = "facebook/dinov2-small"
-# Time bins, rows and columns of the flow histograms.
-GRID = (4, 4, 4)
-# The length of each half, so that both weigh the same in a dot product.
-HALF_LENGTH = np.sqrt(np.float32(0.5))
+NUM_STATISTICS, TEMPORAL_STATISTICS = 5, slice(1, 3)  # See `pool_statistics`.
+ZERO_MOTION = np.zeros((*FINE_GRID, SHAPE[-1]), np.float32)
+
+
+class _Motion(FrameSource):
+    def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
+        reader = open_motion(path, FRAME_SIZE, part_seconds)
+        if part_seconds:
+            warn_of_few_frames(path, reader, part_seconds)
+        return reader.crop(content_region(path))
+
+    def stream(self, reader: VideoReader, seconds: float) -> Iterator[tuple[float, FloatArray]]:
+        yield 0.0, ZERO_MOTION
+        yield from _timed_histograms(reader, num_processors())
+
+
+class _Appearance(AppearanceSource):
+    def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
+        return super().open(path, part_seconds).crop(content_region(path))
 
 
 class Builtin(Encoder):
-    description = Description(BUILTIN, DIGEST)
     uses_onnx = True
 
     def __init__(self) -> None:
-        self._motion = MotionSource(frame_size(MOTION_HEIGHT))
-        self._appearance = AppearanceSource(AppearanceEncoder(_load_dinov2()))
+        self._motion, self._appearance = _Motion(), _Appearance(AppearanceEncoder(_load_dinov2()))
         self.sources = self._motion, self._appearance
+        end = NUM_FEATURES + NUM_STATISTICS * self._appearance.encoder.num_features
+        halves = {"motion": [0, NUM_FEATURES], "appearance": [NUM_FEATURES, end]}
+        self.description = Description(BUILTIN, DIGEST, {"version": VERSION}, halves=halves)
 
     def encode(self, path: Path) -> FloatArray:
         """Compute motion and appearance in one pass, since decoding large frames is slow."""
         with self._motion.open(path) as reader:
             sample = tap_frames(reader)
-            volume = motion_volume(reader, usual_fps(reader.fps))
-        return _join_halves(volume, self._appearance.encoder.encode(sample.frames))
+            motion = motion_vector(histograms for _, histograms in _timed_histograms(reader))
+        return _join_halves(motion, self._appearance.encoder.encode(sample.frames))
 
     def encode_window(self, parts: Sequence[Part]) -> FloatArray:
-        motion, appearance = parts
-        volume = volume_of(self._motion.window_motion(motion))
-        return _join_halves(volume, self._appearance.window_features(appearance))
+        flow, appearance = parts
+        # The first frame's flow comes from before the window.
+        motion = motion_vector(flow.frames[1:] or [ZERO_MOTION])
+        return _join_halves(motion, self._appearance.window_features(appearance))
+
+    def for_table(self, stored: Description) -> Encoder:
+        if stored.digest != builtin_vectors.DIGEST:
+            return self
+        former = _FirstVersion()
+        former.description = stored
+        return former
 
 
-def _join_halves(volume: FloatArray, patches: NDArray[np.float16]) -> FloatArray:
-    halves = flow_vector(volume), join_statistics(pool_statistics(patches, NUM_FRAMES))
-    # Normalise again, since a still video's motion half is zero.
-    return unit(HALF_LENGTH * np.concatenate(halves))
+class _FirstVersion(Builtin):
+    """The encoder of queries for a table of version 1. Queries are whole videos."""
+
+    def encode(self, path: Path) -> FloatArray:
+        with open_motion(path, builtin_vectors.FRAME_SIZE) as reader:
+            sample = tap_frames(reader)
+            parts = in_parts(motion_volume(reader, usual_fps(reader.fps))[None])[0, 0]
+        statistics = pool_statistics(self._appearance.encoder.encode(sample.frames), NUM_FRAMES)
+        return builtin_vectors.first_version(parts, join_statistics(statistics))
 
 
-def flow_vector(volume: NDArray[np.floating]) -> FloatArray:
-    """Pool flow histograms on `GRID` and Hellinger-normalise them; all zeros if nothing moves."""
-    flow = in_parts(np.asarray(volume[None, ..., MOTION], np.float32))[0, 0]
-    blocks = [n for num, size in zip(GRID, flow.shape, strict=False) for n in (num, size // num)]
-    return unit(np.sqrt(flow.reshape(*blocks, NUM_DIRECTIONS).sum(axis=(1, 3, 5))).ravel())
+def _timed_histograms(
+    reader: VideoReader, num_threads: int = 1
+) -> Iterator[tuple[float, FloatArray]]:
+    frames = (TimedFrame(seconds, frame.grey(FRAME_SIZE)) for seconds, frame in reader.deferred())
+    return timed_motion(frames, reader.fps, num_threads, fine_histograms)
+
+
+def _join_halves(motion: FloatArray, patches: NDArray[np.float16]) -> FloatArray:
+    statistics = np.stack([*map(unit, pool_statistics(patches, NUM_FRAMES))])
+    # In a still scene, the changes of appearance are noise too.
+    statistics[TEMPORAL_STATISTICS] *= np.linalg.norm(motion)
+    return unit(np.concatenate([motion, unit(statistics.ravel())]))
 
 
 def _load_dinov2() -> ImageEncoder:

@@ -103,6 +103,10 @@ class Encoder[Result: Embedding = Embedding](ABC):
         """Return this encoder with random weights, as a baseline; None if it has none."""
         return None
 
+    def for_table(self, stored: Description) -> Encoder[Any]:
+        """Return the version of this encoder that embeds queries for a table."""
+        return self
+
     def embed(
         self, videos: VideoInput | Iterable[VideoInput], fps: float | None = None
     ) -> FloatArray:

@@ -1,11 +1,15 @@
 """What tables and folders of features record about the encoder that computed them."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Self
 
 import msgspec
+import numpy as np
+
+from pipelines.io.arrays import FloatArray
+from pipelines.io.errors import ConfigError, option
 
 
 @dataclass(frozen=True)
@@ -17,15 +21,30 @@ class Description:
     # Whatever else decides the vectors, as JSON values; None if a file does not record it.
     settings: Mapping[str, Any] | None = field(default_factory=dict)
     classes: tuple[str, ...] = ()  # Only a classifier has them.
+    # The [start, end) of the columns of "motion" and of "appearance". Only `builtin` has them.
+    halves: Mapping[str, Sequence[int]] = field(default_factory=dict)
 
     def is_comparable(self, other: Description) -> bool:
         settings = self.settings, other.settings
         return self.digest == other.digest and (None in settings or settings[0] == settings[1])
 
+    def check_half(self, half: str | None) -> None:
+        if half and half not in self.halves:
+            expected = " or ".join(self.halves) or "the features builtin, which have halves"
+            raise ConfigError(f"{option('by')}: expected {expected}, found {half} of {self.name}")
+
+    def half_of(self, vectors: FloatArray, half: str | None) -> FloatArray:
+        """Return a half of vectors (..., E) at unit length, or zero if it is; all for None."""
+        if not half:
+            return vectors
+        part = vectors[..., slice(*self.halves[half])]
+        return np.asarray(part / np.linalg.norm(part, axis=-1, keepdims=True).clip(1e-12))
+
     def as_record(self) -> dict[str, Any]:
         """Return the entries of `features.json`."""
         record = {"encoder": self.name, "model": self.digest, "settings": self.settings}
-        return record | ({"classes": self.classes} if self.classes else {})
+        optional = {"classes": self.classes, "halves": self.halves}
+        return record | {key: value for key, value in optional.items() if value}
 
     def as_stamp(self) -> dict[str, str]:
         """Return `as_record` for a table's metadata, whose values are text."""
@@ -34,12 +53,14 @@ class Description:
 
     @classmethod
     def of_record(cls, record: Mapping[str, Any]) -> Self:
-        classes = tuple(record.get("classes", ()))
-        return cls(record.get("encoder", ""), record["model"], record.get("settings"), classes)
+        optional = tuple(record.get("classes", ())), record.get("halves", {})
+        return cls(record.get("encoder", ""), record["model"], record.get("settings"), *optional)
 
     @classmethod
     def of_stamp(cls, stamp: Mapping[str, str]) -> Self:
-        parsed = {key: json.loads(stamp[key]) for key in ("settings", "classes") if key in stamp}
+        parsed = {
+            key: json.loads(stamp[key]) for key in {"settings", "classes", "halves"} & {*stamp}
+        }
         return cls.of_record({**stamp, **parsed})
 
 

@@ -48,25 +48,30 @@ class Flow(NamedTuple):
 FLOWS = {120: Flow(2, 3, 13, 7, 1.5), 60: Flow(1, 2, 7, 5, 1.1)}
 
 
-def cell_motion(frames: GreyFrames, fps: float) -> FloatArray:
-    """Compute histograms (T - 1, 12, 16, 16) from grey frames (T, H, W).
+def cell_motion(
+    frames: GreyFrames,
+    fps: float,
+    grid: tuple[int, int] = (NUM_ROWS, NUM_COLUMNS),
+    parameters: Flow | None = None,
+) -> FloatArray:
+    """Compute histograms (T - 1, *grid, 16) from grey frames (T, H, W).
 
     The last axis has 8 flow directions in px per second, then 8 gradient directions in grey levels
     per px.
     """
-    flow = _flow(frames)
-    sums = np.zeros((len(flow), NUM_ROWS, NUM_COLUMNS, 2 * NUM_DIRECTIONS), np.float32)
+    flow = _flow(frames, parameters)
+    sums = np.zeros((len(flow), *grid, 2 * NUM_DIRECTIONS), np.float32)
     parts = flow[..., : frames.shape[2]].swapaxes(1, 2).reshape(len(flow), 2, -1)
     middle = parts.shape[2] // 2
     parts.sort()  # Sorting finds the median faster than `partition` if many values are 0.
     _accumulate(flow, parts[..., middle], frames, fps, sums)
-    return sums / np.float32((frames.shape[1] // NUM_ROWS) ** 2)
+    return sums / np.float32((frames.shape[1] // grid[0]) ** 2)
 
 
-def _flow(frames: GreyFrames) -> FloatArray:
+def _flow(frames: GreyFrames, parameters: Flow | None = None) -> FloatArray:
     """Return the flow between consecutive frames in px, (T - 1, H, 2, padded width)."""
     height, width = frames.shape[1:]
-    parameters = FLOWS[height]
+    parameters = parameters or FLOWS[height]
     levels = [Level(height >> n, width >> n, 2.0**n) for n in range(parameters.num_levels)]
     window = (np.float32(1 / parameters.window_px),) * (parameters.window_px // 2 + 1)
     if parameters.num_levels == 1:

@@ -4,7 +4,8 @@ The interval from the first to the last motion is resampled to a fixed number of
 slow and fast performances of an action are aligned.
 """
 
-from collections.abc import Iterable, Iterator
+import math
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import chain
 from pathlib import Path
@@ -13,7 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pipelines.features.flow_histograms import cell_motion
-from pipelines.features.motion_grid import MOTION, NUM_TIMES
+from pipelines.features.motion_grid import MOTION, NUM_TIMES, SHAPE
 from pipelines.io.arrays import FloatArray
 from pipelines.io.threads import in_chunks, in_order
 from pipelines.settings.values import MOTION_HEIGHT
@@ -29,7 +30,8 @@ USUAL_FPS = (10.0, 22.5)
 LEAST_FRAMES = 4
 # Frame pairs per batch.
 CHUNK = 16
-# Beyond this many frames (about 4 minutes), consecutive histograms are averaged.
+# Beyond this many frames (about 4 minutes), consecutive histograms are averaged; sooner on a
+# finer grid, so that they take the same memory.
 MAX_STEPS = 4096
 # Fraction of a clip's total flow magnitude that is trimmed from its start and from its end.
 STILL_SHARE = 0.03
@@ -87,7 +89,10 @@ def motion_volume(frames: Iterable[NDArray[np.uint8]], fps: float) -> FloatArray
 
 
 def motion_between(
-    frames: Iterable[NDArray[np.uint8]], fps: float, num_threads: int = 1
+    frames: Iterable[NDArray[np.uint8]],
+    fps: float,
+    num_threads: int = 1,
+    histograms: Callable[..., FloatArray] = cell_motion,
 ) -> Iterator[FloatArray]:
     """Yield histograms (12, 16, 16) for each pair of consecutive RGB or grey frames.
 
@@ -95,15 +100,15 @@ def motion_between(
     """
     greys = (frame if frame.ndim == 2 else grey(frame) for frame in frames)
     chunks = map(np.stack, in_chunks(greys, CHUNK, num_shared=1))
-    compute = partial(cell_motion, fps=fps)
+    compute = partial(histograms, fps=fps)
     motion = (
         map(compute, chunks) if num_threads == 1 else in_order(compute, chunks, num_threads - 1)
     )
     return chain.from_iterable(motion)
 
 
-def volume_of(motion: Iterable[FloatArray]) -> FloatArray:
-    return _retimed(_steps(motion))
+def volume_of(motion: Iterable[FloatArray], num_times: int = NUM_TIMES) -> FloatArray:
+    return _retimed(_steps(motion), num_times)
 
 
 def _steps(motion: Iterable[FloatArray]) -> FloatArray:
@@ -117,14 +122,14 @@ def _steps(motion: Iterable[FloatArray]) -> FloatArray:
             continue
         steps.append(histograms if num_frames == 1 else np.mean(pending, axis=0, dtype=np.float32))
         pending.clear()
-        if len(steps) == MAX_STEPS:
+        if len(steps) * histograms.size == MAX_STEPS * math.prod(SHAPE[1:]):
             steps = [*np.stack(steps).reshape(-1, 2, *histograms.shape).mean(axis=1)]
             num_frames *= 2
     return np.stack(steps)
 
 
-def _retimed(motion: FloatArray) -> FloatArray:
-    """Resample histograms (T, 12, 16, 16) to 24 equal time bins of the interval with motion."""
+def _retimed(motion: FloatArray, num_times: int = NUM_TIMES) -> FloatArray:
+    """Resample histograms (T, rows, columns, 16) to equal time bins of the interval with motion."""
     num_frames = len(motion)
     amount = np.concatenate(
         [[0], np.cumsum(motion[..., MOTION].sum(axis=(1, 2, 3), dtype=np.float64))]
@@ -134,6 +139,6 @@ def _retimed(motion: FloatArray) -> FloatArray:
         limits = np.array([STILL_SHARE, 1 - STILL_SHARE]) * amount[-1]
         start, end = np.interp(limits, amount, np.arange(num_frames + 1)).tolist()
     # Each frame pair is weighted by its overlap with the time bin.
-    offsets = np.linspace(start, end, NUM_TIMES + 1)[:, None] - np.arange(num_frames)
-    weights = np.diff(offsets.clip(0, 1), axis=0) / (max(end - start, 1e-6) / NUM_TIMES)
+    offsets = np.linspace(start, end, num_times + 1)[:, None] - np.arange(num_frames)
+    weights = np.diff(offsets.clip(0, 1), axis=0) / (max(end - start, 1e-6) / num_times)
     return np.tensordot(weights.astype(np.float32), motion, 1)

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 import numpy as np
 from numpy.typing import NDArray
 
+from pipelines.features.flow_histograms import cell_motion
 from pipelines.features.motion_grid import EDGES, MIRRORED, MOTION, NUM_COLUMNS, NUM_ROWS
 from pipelines.features.motion_volume import motion_between, usual_fps
 from pipelines.io.arrays import DoubleArray, FloatArray
@@ -40,7 +41,10 @@ CONTEXT = STEADY_STEPS + max(math.ceil(abs(at) + size / 2) for at, size in WINDO
 
 
 def timed_motion(
-    timed_frames: Iterable[TimedFrame], fps: float, num_threads: int = 1
+    timed_frames: Iterable[TimedFrame],
+    fps: float,
+    num_threads: int = 1,
+    histograms: Callable[..., FloatArray] = cell_motion,
 ) -> Iterator[tuple[float, FloatArray]]:
     """Yield the time and the histograms of each frame but the first."""
     times: deque[float] = deque()
@@ -50,7 +54,7 @@ def timed_motion(
             times.append(seconds)
             yield pixels
 
-    for motion in motion_between(frames(), usual_fps(fps), num_threads):
+    for motion in motion_between(frames(), usual_fps(fps), num_threads, histograms):
         times.popleft()
         yield times[0], motion
 

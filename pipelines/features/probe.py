@@ -15,6 +15,7 @@ import pandas as pd
 
 from pipelines.features.embed_videos import Request
 from pipelines.features.encoder import Encoder, Unusable
+from pipelines.features.encoder_description import Description
 from pipelines.features.evaluation.metrics import paired_difference, score_tests
 from pipelines.io.arrays import FloatArray
 from pipelines.io.atomic import atomic_path
@@ -81,10 +82,22 @@ class ProbeClips(NamedTuple):
         return {clip.video_id for clip in self.clips if "test" in map(clip.roles.get, self.splits)}
 
 
-def probe_encoders(encoders: Sequence[Encoder[Any]], dataset: ProbeClips) -> ProbeEvaluation:
+def probe_encoders(
+    encoders: Sequence[Encoder[Any]], dataset: ProbeClips, by: str | None = None
+) -> ProbeEvaluation:
     """Fit and test a probe on each split, for the first encoder and for its baselines."""
     embeddings, skipped = embed_clips(encoders, dataset.root, dataset.used_clips())
+    embeddings = with_half(embeddings, encoders[0].description, by)
     return probe_embeddings(embeddings, dataset._replace(skipped=dataset.skipped | skipped))
+
+
+def with_half(
+    embeddings: dict[str, dict[str, FloatArray]], description: Description, by: str | None
+) -> dict[str, dict[str, FloatArray]]:
+    """Put one half of the first features in front, so that the whole becomes a baseline."""
+    name, vectors = next(iter(embeddings.items()))
+    halves = {key: description.half_of(vector, by) for key, vector in vectors.items()}
+    return {f"{name}:{by}": halves} | embeddings if by else embeddings
 
 
 def probe_embeddings(

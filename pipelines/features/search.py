@@ -4,7 +4,8 @@ import bisect
 import logging
 import math
 from collections.abc import Iterable, Sequence
-from functools import cache
+from functools import cache, partial
+from itertools import compress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -52,24 +53,30 @@ class Ranking(NamedTuple):
     hits: list[Match]  # The most similar first.
 
 
-def search(queries: Sequence[Embedding], tables: Sequence[FeatureTable], num: int) -> list[Ranking]:
+def search(
+    queries: Sequence[Embedding], tables: Sequence[FeatureTable], num: int, by: str | None = None
+) -> list[Ranking]:
     """Return the `num` most similar rows for each query, reading the tables batch by batch.
 
     The query's own file is left out, and so are videos that have changed since they were embedded.
+    With `by`, only that half of the vectors counts.
     """
     rankings = [
         Ranking(Match(query.video, None, None, query.class_cells().get("predicted", "")), [])
         for query in queries
     ]
-    query_vectors = np.stack([query.embedding for query in queries])
+    half_of = partial(tables[0].description.half_of, half=by)
+    query_vectors = half_of(np.stack([query.embedding for query in queries]))
     collector = _HitCollector(num)
     for table in tables:
         for batch in table.batches():
             cells = batch.drop_columns("embedding")
-            for ranking, scores in zip(
-                rankings, query_vectors @ vectors_of(batch, table.path).T, strict=True
-            ):
+            similarities = query_vectors @ half_of(vectors_of(batch, table.path)).T
+            for ranking, scores in zip(rankings, similarities, strict=True):
                 collector.add(ranking, table, cells, scores)
+    for ranking in compress(rankings, ~query_vectors.any(axis=1)):
+        ranking.hits.clear()
+        log.warning("%s has no hits by motion, since nothing moves in it", ranking.query.video)
     if replaced := [path for path, is_changed in collector.paths.values() if is_changed]:
         names = listed(replaced, 5)
         log.warning(f"left out videos that have changed: {names}. Run motion embed again")

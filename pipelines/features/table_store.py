@@ -26,6 +26,7 @@ from pipelines.io.parquet import (
     schema_of,
 )
 from pipelines.io.system import slashed
+from pipelines.io.upgrade.builtin_vectors import upgrade_stamp
 from pipelines.io.upgrade.shards import TABLE_FORMAT
 from pipelines.io.upgrade.video_versions import table_versions
 from pipelines.video.video_versions import UNKNOWN, Version, is_replaced
@@ -41,8 +42,8 @@ class FeatureRow(NamedTuple):
     """Embeddings of a dataset's videos. `motion embed` writes the same table.
 
     The file's stamp (metadata) also has the name of the `encoder`; `model`, the digest of its
-    weights; its `settings` and any `classes`, as JSON; `request`, with the lengths of segments and
-    windows; and `folder`, the base of the paths.
+    weights; its `settings` and any `classes` or `halves`, as JSON; `request`, with the lengths of
+    segments and windows; and `folder`, the base of the paths.
     """
 
     video_id: str  # Id of the video, or its path if it belongs to no dataset.
@@ -85,7 +86,7 @@ def has_embeddings(path: Path) -> bool:
 
 def _read_stamp(path: Path) -> dict[str, str]:
     attributes = (pq.read_schema(path).metadata or {}).get(PANDAS_ATTRS.encode(), "{}")
-    return read_stamp(path) or dict(json.loads(attributes))
+    return upgrade_stamp(read_stamp(path) or dict(json.loads(attributes)))
 
 
 def as_batch(rows: Sequence[tuple[Embedding, Version]], schema: pa.Schema) -> Batch:
@@ -168,9 +169,11 @@ class FeatureTable:
     def check_encoder(self, description: Description) -> None:
         """Raise a ConfigError unless an encoder's vectors are comparable with the table's."""
         if not description.is_comparable(self.description):
+            name = self.description.name or "another"
             raise ConfigError(
                 f"{self.path}: expected embeddings of this model, found those of "
-                f"{self.description.name or 'another'}; {_advise_former_model(self.stamp)}run "
+                f"{'another version of ' * (name == description.name)}{name}; "
+                f"{_advise_former_model(self.stamp)}run "
                 "motion embed again, with another -o"
             )
 

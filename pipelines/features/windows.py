@@ -82,8 +82,6 @@ class FrameSource(ABC):
                     buffer.append(next_frame)
                     _drop_before(buffer, window.shown_from)
                 _drop_before(buffer, window.shown_from)
-                if buffer[-1][0] + 1 / reader.fps <= window.start:
-                    return  # The file is shorter than its header states.
                 frames = [frame for time, frame in buffer if time < window.shown_to]
                 yield Part(frames, reader.fps, path, window)
 

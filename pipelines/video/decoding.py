@@ -24,7 +24,14 @@ from pipelines.io.errors import UnreadableVideoError, check_memory
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.values import short_side_size
 from pipelines.video.container import VideoContainer
-from pipelines.video.picture import Converter, FrameArray, luma_samples, progressive, used_range
+from pipelines.video.picture import (
+    Converter,
+    FrameArray,
+    Region,
+    luma_samples,
+    progressive,
+    used_range,
+)
 from pipelines.video.times import ROUNDING, Thinning
 
 __all__ = ["FrameArray", "TimedFrame", "VideoReader", "open_video"]
@@ -158,6 +165,11 @@ class VideoReader:
         """Set the target frame rate. Call before reading the first frame."""
         self._thinning = Thinning(self.recorded_fps, target_fps)
         self.fps = self.recorded_fps / self._thinning.step
+
+    def crop(self, region: Region | None) -> VideoReader:
+        """Read only a region of the frames. Call before reading the first frame."""
+        self._converter.region = region
+        return self
 
     def tap(self, target_fps: float, receive: Callable[[DeferredFrame], None]) -> None:
         """Also subsample to a second frame rate, and pass those frames to `receive`."""

@@ -22,6 +22,8 @@ from numpy.typing import NDArray
 
 FrameArray = NDArray[np.uint8]
 NumberedFrame = tuple[int, av.VideoFrame]
+# The (start, end) of a crop's rows and of its columns, as fractions of the displayed frame.
+Region = NDArray[np.float64]
 
 # FFmpeg scaler flags: area averaging that is bit-exact across SIMD instruction sets.
 SCALING = Interpolation.AREA | Interpolation.ACCURATE_RND | Interpolation.BITEXACT
@@ -89,10 +91,16 @@ class Converter:
         )
         # The orientation is read from the first frame and assumed constant.
         self._rotation: Orientation | None = None
+        self.region: Region | None = None  # If set, this crop is treated as the whole frame.
 
     def displayed_size(self, frame: av.VideoFrame) -> tuple[int, int]:
         rotation = self._orientation(frame)
-        return displayed_size(rotation, frame.height, frame.width, self._pixel_aspect)
+        height, width = displayed_size(rotation, frame.height, frame.width, self._pixel_aspect)
+        if self.region is not None:
+            height, width = (
+                np.ceil((height, width) * np.diff(self.region)[:, 0]).astype(int).tolist()
+            )
+        return height, width
 
     def stored_size(self, frame: av.VideoFrame) -> tuple[int, int]:
         """Return (height, width) after rotation, without correcting non-square pixels."""
@@ -106,6 +114,16 @@ class Converter:
         is_grey: bool = False,
     ) -> FrameArray:
         """Convert a frame to the given size: (H, W, 3), or (H, W) if `is_grey`."""
+        if self.region is None:
+            return self._whole(frame, size, is_scaled, is_grey)
+        height, width = np.rint(size / np.diff(self.region)[:, 0]).astype(int).tolist()
+        top, left = (self.region[:, 0] * (height, width)).astype(int)
+        pixels = self._whole(frame, (height, width), True, is_grey)
+        return np.ascontiguousarray(pixels[top : top + size[0], left : left + size[1]])
+
+    def _whole(
+        self, frame: av.VideoFrame, size: tuple[int, int], is_scaled: bool, is_grey: bool
+    ) -> FrameArray:
         rotation = self._orientation(frame)
         height, width = size[::-1] if rotation.is_transposed else size
         scaling = SCALING if is_scaled or width != frame.width else _CONVERSION

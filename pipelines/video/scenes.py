@@ -26,7 +26,8 @@ from scipy.special import entr
 
 from pipelines.io.arrays import FloatArray, GrayArray
 from pipelines.io.errors import UnreadableVideoError
-from pipelines.video.decoding import FrameArray, grey
+from pipelines.video.bars import inside_bars
+from pipelines.video.decoding import grey
 from pipelines.video.film_strip import frames_from
 
 # Frames are sampled from a clip's first `MAX_SECONDS`, with a shorter side of `SIDE_PX`.
@@ -50,10 +51,6 @@ MAX_RATIO = 0.8  # Lowe's ratio test
 MAX_ZOOM = 2.5
 # The geometry is tested only for a clip's nearest neighbours by colour and layout.
 NUM_NEIGHBOURS = 10
-# A row or column of a letterbox bar has one colour within `BAR_LEVELS` grey levels, in at least
-# `MIN_BAR_SHARE` of its pixels (a logo may cover some). Compression blurs the edge by a few px.
-BAR_LEVELS, MIN_BAR_SHARE, BAR_EDGE_PX = 6, 0.8, 3
-MAX_BLACK = 24
 BLOCK_SIZE = 256  # rows of the similarity matrix in memory
 
 
@@ -77,7 +74,8 @@ def describe_scene(path: Path) -> SceneDescriptor:
     if not frames:
         raise UnreadableVideoError("unreadable", f"{path}: no frame could be decoded")
     frames = [frames[round(index)] for index in np.linspace(0, len(frames) - 1, NUM_FRAMES)]
-    frames = without_bars(frames)
+    rows, columns = inside_bars(frames)  # Their edges and colour would match between any scenes.
+    frames = [np.ascontiguousarray(frame[rows, columns]) for frame in frames]
     small = np.vstack([cv2.resize(f, SMALL_SIZE, interpolation=cv2.INTER_AREA) for f in frames])
     lab = cv2.cvtColor(small, cv2.COLOR_RGB2LAB).reshape(-1, 3).astype(int)
     # Neutral grey falls in the middle of a histogram bin, so that noise does not change its bin.
@@ -88,32 +86,6 @@ def describe_scene(path: Path) -> SceneDescriptor:
     directions = gradients / (np.hypot(*gradients) + 2)  # Weak gradients are mostly noise.
     keypoints, orb = _keypoints([grey(frame) for frame in frames[::2]])
     return SceneDescriptor(_unit(np.sqrt(counts)), _unit(directions), keypoints, orb)
-
-
-def without_bars(frames: Sequence[FrameArray]) -> list[FrameArray]:
-    """Crop letterbox and pillarbox bars, whose edges and colour would match between any scenes."""
-    clip = np.stack(frames)
-    corners = clip[:, [0, -1], [0, -1]]
-    colour = min(np.median(corners, axis=0).astype(np.int16), key=np.max)
-    is_bar = np.abs(clip - colour).max(axis=0).max(axis=-1) <= BAR_LEVELS
-    is_black = colour.max() <= MAX_BLACK
-    rows, columns = _inside_bars(is_bar, is_black), _inside_bars(is_bar.T, is_black)
-    return [*np.ascontiguousarray(clip[:, rows, columns])]
-
-
-def _inside_bars(is_bar: NDArray[np.bool_], is_black: bool) -> slice:
-    """Return the rows between the bars, given which pixels (H, W) always have the bars' colour."""
-    rows, columns = (np.flatnonzero(is_bar.mean(axis) < MIN_BAR_SHARE) for axis in (1, 0))
-    if len(rows) < len(is_bar) / 5 or len(rows) <= 4 * BAR_EDGE_PX or not len(columns):
-        return slice(None)
-    widths = []
-    for lines, width in ((is_bar, rows[0]), (is_bar[::-1], len(is_bar) - 1 - rows[-1])):
-        # Unlike a dark background, a bar ends in a straight edge.
-        is_straight = lines[width + BAR_EDGE_PX, columns].mean() < 0.5
-        widths.append(width + BAR_EDGE_PX if width and is_straight else 0)
-    # A bright band at one side is more likely the sky or a wall.
-    is_centred = abs(widths[0] - widths[1]) <= BAR_EDGE_PX
-    return slice(widths[0], len(is_bar) - widths[1]) if is_black or is_centred else slice(None)
 
 
 def _unit(values: FloatArray) -> FloatArray:

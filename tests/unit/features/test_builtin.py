@@ -9,13 +9,7 @@ import pandas as pd
 import pytest
 
 from pipelines import find_events, load_model
-from pipelines.features.appearance import AppearanceEncoder, ImageEncoder
-from pipelines.features.builtin import DINOV2
-from pipelines.features.fetch_encoder import download_weights, read_weights
-from pipelines.features.motion_grid import in_parts
-from pipelines.features.motion_volume import read_motion
 from pipelines.io.errors import ConfigError
-from pipelines.labs.classifiers.linear_probe import pool_features
 from pipelines.labs.inference.paths import split_model
 from tests.searches import motion as run
 
@@ -25,23 +19,6 @@ def builtin():
     return load_model("builtin")
 
 
-def unit(rows):
-    return rows / np.linalg.norm(rows, axis=-1, keepdims=True)
-
-
-@pytest.mark.parametrize(("fps", "num_frames"), [(12, 24), (25, 200), (240, 60)])
-def test_the_vector_is_made_of_the_classifiers_features(
-    builtin, make_video, tmp_path, fps, num_frames
-):
-    video = make_video(tmp_path / "a.avi", num_frames, (48, 80), fps)
-    encoder = ImageEncoder("", "", 2, read_weights(download_weights(DINOV2), "int8"))
-    statistics = pool_features(AppearanceEncoder(encoder).encode_file(video)[None], 4)[0]
-    flow = in_parts(read_motion(video)[None])[..., :8].reshape(4, 2, 4, 3, 4, 4, 8)
-    halves = np.sqrt(flow.sum(axis=(1, 3, 5))).ravel(), unit(statistics).ravel()
-
-    np.testing.assert_allclose(builtin.embed(video), unit(np.hstack([*map(unit, halves)])), 0, 1e-6)
-
-
 def test_a_vector_depends_on_its_video_alone(builtin, videos):
     paths = sorted(videos.iterdir())
     alone = [load_model("builtin").embed(path) for path in paths[:2]]
@@ -49,12 +26,6 @@ def test_a_vector_depends_on_its_video_alone(builtin, videos):
     for num_threads in (1, 3):
         *_, second, first = builtin.results(paths[::-1], num_threads=num_threads)
         np.testing.assert_array_equal([first.embedding, second.embedding], alone)
-
-
-def test_a_still_video_has_a_unit_vector(builtin):
-    frames = np.random.default_rng(0).integers(0, 255, (1, 48, 64, 3), np.uint8).repeat(12, 0)
-
-    assert np.linalg.norm(builtin.embed(frames, fps=12)) == pytest.approx(1)
 
 
 def test_it_neither_classifies_nor_detects(builtin, videos):

@@ -237,6 +237,8 @@ Other files:
 - `scratch/` also holds caches of single videos' features, from which a changed shard is rebuilt:
   `motion/` (0.15 MB a clip), `looks/`, `encoded/`, `matches/` and `recordings/`. You can delete
   them when nothing runs; `motion clean` shows their sizes.
+- `scratch/embeddings/` and `scratch/probe/` [cache embeddings](features.md#on-a-cluster), of the
+  workflow and of `motion evaluate`. You can delete them too.
 - `scratch/listings/` [caches the listing](datasets.md#large-datasets) of each dataset.
 """
 

@@ -126,6 +126,10 @@ def embed_shard(plan: Plan, features: str, dataset: str) -> Stage:
         return Stage(
             settings | {"root": root, "encoder": model}, content=[root, *local_digests(model)]
         )
+    if is_builtin(model):
+        from pipelines.features.builtin import VERSION  # slow to load
+
+        return Stage(settings | {"root": root}, content=[root, VERSION])
     if not only_embeds(model):
         check_model(Path(model))
     files = [Path(model), *map(Path(model).joinpath, MODEL_FILES)]

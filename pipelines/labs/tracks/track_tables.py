@@ -23,6 +23,7 @@ from pipelines.labs.annotations.frame_columns import (
     DEEPLABCUT_HEADER,
     SIDES,
     SYNONYMS,
+    point_columns,
     time_column,
 )
 from pipelines.labs.annotations.time_cells import parse_numbers
@@ -110,7 +111,13 @@ def open_tables(path: Path) -> Generator[Any]:
 def has_track_columns(path: Path) -> bool:
     """Return whether a table's header has track columns, even if its encoding or rows are bad."""
     layouts = (("frame", "x", "y"), SIDES, DEEPLABCUT_HEADER[:1])
-    return any(has_columns(beginning_of(path), needed, _titles) for needed in layouts)
+    return any(has_columns(beginning_of(path), needed, _titles_with_axes) for needed in layouts)
+
+
+def _titles_with_axes(cells: Sequence[str]) -> list[str]:
+    """Return the titles, and also x and y if there is a pair such as nose_x, nose_y."""
+    titles = _titles(cells)
+    return [*titles, "x", "y"] if point_columns(titles) else titles
 
 
 def with_times(tracks: Tracks, table: Sheet, request: Request) -> Tracks:

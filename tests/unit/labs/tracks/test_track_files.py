@@ -438,6 +438,14 @@ def test_a_bad_cell_is_named_with_its_line(tmp_path, table):
         read_tracks(find_track_files([video])[video], video)
 
 
+@pytest.mark.parametrize("header", ["frame,Fuß_x,Fuß_y", "Frame;Fuß.X;Fuß.Y"])
+def test_a_wide_table_in_another_encoding_is_refused_and_not_ignored(tmp_path, header):
+    (tmp_path / "day_tracks.csv").write_text(f"{header}\n0{header[5]}1{header[5]}1\n", "cp1252")
+    video = tmp_path / "day.mp4"
+    with pytest.raises(DatasetError, match="UTF-8"):
+        read_tracks(find_track_files([video])[video], video)
+
+
 def test_cages_may_differ_between_videos(tmp_path):
     rows = "day1,a,0,0,9,9", "day2.mp4,a,5,5,9,9", ",b,9,0,19,9"
     (tmp_path / "boxes.csv").write_text("\n".join(["video,subject,left,top,right,bottom", *rows]))

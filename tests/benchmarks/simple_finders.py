@@ -50,7 +50,7 @@ def simple_finder(
         classifier = (
             SVC(class_weight="balanced")
             if is_svm
-            else LogisticRegression(C=0.1, class_weight="balanced", max_iter=1000)
+            else LogisticRegression(alpha=10.0, class_weight="balanced", max_iter=1000)
         )
         tiers.append(
             (names, make_pipeline(StandardScaler(), classifier).fit(features, labels), lengths)

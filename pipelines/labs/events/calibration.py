@@ -52,5 +52,5 @@ def fit_calibration(
                     (detector.DEFAULT_CALIBRATION.score(event.probability), index in right, 1.0)
                 )
     scores, is_right, weights = (np.array(column) for column in zip(*examples, strict=True))
-    model = LogisticRegression(C=100.0).fit(scores[:, None], is_right, weights)
+    model = LogisticRegression(alpha=0.01).fit(scores[:, None], is_right, weights)
     return detector.PlattScaling(float(model.coef_[0, 0]), float(model.intercept_[0]))

@@ -72,14 +72,8 @@ def upgrade_settings(path: object, config: Config, text: str = "") -> Config:
     config = migrate(path, config, stored_format, MIGRATIONS)
     # Releases 0.4 to 0.15 added this key to the config.yaml of projects from release 0.1.
     config.pop("legacy_motion", None)
-    for name in _section(config, "presets"):  # Releases up to 0.16 had these two keys.
-        preset = _section(config["presets"], name)
-        _section(preset, "motion").pop("export", None)
-        if preset.pop("timed_pairs", None) is False:
-            raise ConfigError(
-                f"{path}: networks are no longer trained with `timed_pairs: false`. Delete that "
-                "line to train again; a copy of the finished model's folder keeps working"
-            )
+    for preset in _section(config, "presets"):  # The settings of release 0.16's rule export_flow.
+        _section(_section(config["presets"], preset), "motion").pop("export", None)
     if str(config.pop("legacy_recipes", "")).lower() == "true":  # --config gives text.
         raise ConfigError(
             f"{path}: `legacy_recipes: true` asks for the recipes of release 0.9, which differed "

@@ -40,6 +40,7 @@ class FoldVideoNetwork(NamedTuple):
     graph: bytes  # ONNX, from inputs (steps, 24, 32, 8) to probabilities (steps, classes).
     classes: Sequence[str]  # The classes of all annotated recordings, stored as JSON.
     held_out: Sequence[str]  # The recordings that were not trained on, stored as JSON.
+    has_timed_pairs: bool = False  # The setting `timed_pairs`, stored as JSON.
 
     def write(self, path: Path, stamp: Mapping[str, str]) -> None:
         texts = {name: msgspec.json.encode(getattr(self, name)).decode() for name in _METADATA}
@@ -114,7 +115,7 @@ def _scorer(
     """Return a `VideoScorer` for the classes of `training`, and its out-of-fold step scores."""
     outputs = [networks[0].classes.index(name) for name in training.classes]
     graphs = [network.graph for network in networks[-ENSEMBLE_SIZE:]]
-    scorer = VideoScorer(graphs, outputs, has_timed_pairs=True)
+    scorer = VideoScorer(graphs, outputs, networks[0].has_timed_pairs)
     return scorer, {
         number: scorer.step_scores(recording.features, np.arange(len(recording.features)))
         for number, recording in enumerate(training.recordings)

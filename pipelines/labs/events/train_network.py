@@ -45,7 +45,7 @@ class TrainNetwork(Arguments, kw_only=True):
     recordings: Path  # list of `Recording`
     steps: StepSettings
     maps: Files  # Outputs of `extract_steps` for the network, in the order of the recordings.
-    timed_pairs: bool = True  # Unused. It keeps the hash of the checkpoints of release 0.16.
+    timed_pairs: bool = False  # Whether `maps` were extracted with `has_timed_pairs`.
     recipe: VideoNetworkRecipe
     # Index of the held-out fold. If there are fewer folds, all recordings are trained on.
     fold: int
@@ -77,7 +77,7 @@ def main(args: TrainNetwork) -> None:
         network.raise_background([background_factor(targets[:, tier]) for tier in training.tiers])
     examples = (torch.randn(length, *INPUT_SHAPE) for length in (150, 200))
     graph = onnx_bytes(network, Signature("inputs", {0: "steps"}, ["probabilities"], *examples), {})
-    trained = FoldVideoNetwork(graph, training.classes, sorted(held_out))
+    trained = FoldVideoNetwork(graph, training.classes, sorted(held_out), args.timed_pairs)
     trained.write(args.out, args.stamp())
     checkpoints.clear()
 

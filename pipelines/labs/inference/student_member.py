@@ -19,14 +19,22 @@ from pipelines.video.frame_times import frame_times
 
 GRAPH = "onnx"  # Name of the array with the bytes of the ONNX file.
 NUM_PAIRS = 16
-# How `timed_pairs` samples frames, for the ONNX file's metadata.
-SAMPLING = (
+# Descriptions of how `timed_pairs` and `pair_indices` sample frames, for the ONNX file's metadata.
+_INPUT = (
+    "Pass them in this order as uint8 RGB of any size, with the shape (2 * num_pairs, height, "
+    "width, 3)."
+)
+TIMED_SAMPLING = (
     "Drop frames that repeat the previous one. For a clip of D seconds: gap = min(1 / pair_rate, "
     "D / 8). For i = 0 to num_pairs - 1, let A be the frame shown at (i + 0.5) * (D - gap) / "
     "num_pairs seconds, and B the later frame that is nearest to gap seconds after A, or A if "
     "there is none. Take A, and then A + w * (B - A), where w = gap / (seconds from A to B), "
-    f"clipped to [{frame_pairs.MIN_WEIGHT}, {frame_pairs.MAX_WEIGHT}]. Pass them in this order "
-    "as uint8 RGB of any size, with the shape (2 * num_pairs, height, width, 3)."
+    f"clipped to [{frame_pairs.MIN_WEIGHT}, {frame_pairs.MAX_WEIGHT}]. {_INPUT}"
+)
+COUNTED_SAMPLING = (
+    "For a clip of N frames: gap = max(1, min(floor(fps / pair_rate + 0.5), floor(N / 8))). For "
+    "i = 0 to num_pairs - 1, take frame floor((i + 0.5) * (N - gap) / num_pairs), counted from 0, "
+    f"and then the frame gap later. {_INPUT}"
 )
 # The ONNX graph reads only this many evenly spaced rows and columns of a frame.
 GRID = (384, 512)

@@ -52,6 +52,7 @@ class ExportStudent(Arguments, kw_only=True):
     methods: Path  # Output of `compare_methods`.
     network: Path
     side_px: int
+    timed_pairs: bool = False
     manifest: Path
     root: Path
     model: Output
@@ -66,14 +67,14 @@ def main(args: ExportStudent) -> None:
     branches = Branches(state["appearance_mean"].shape[1], len(teacher.classes), 0.0, seed=0)
     branches.load_state_dict(state)
     module = Student(network, args.side_px, branches, inverse_temperature(args.student_tests))
-    graph = onnx_graph(module, teacher.classes, teacher.clip_seconds)
+    graph = onnx_graph(module, teacher.classes, teacher.clip_seconds, args.timed_pairs)
     method = json.loads(read_stamp(args.teacher_tests[0])["config"])["method"]
     (selected,) = (row.method for row in read_comparison(args.methods) if row.chosen)
     teacher_sha256 = ""
     if method == selected:
         teacher_sha256 = json.loads(args.default_model.read_bytes())["weights_sha256"]
     member = trained_run.TrainedMember(
-        student_member.StudentConfig(teacher_sha256, 1.0, has_timed_pairs=True),
+        student_member.StudentConfig(teacher_sha256, 1.0, args.timed_pairs),
         {student_member.GRAPH: np.frombuffer(graph, np.uint8)},
     )
     student = dataclasses.replace(
@@ -127,14 +128,18 @@ def inverse_temperature(tests: Sequence[Path]) -> float:
     return best_factor(logits, labels, DEFAULT_INVERSE_TEMPERATURE)
 
 
-def onnx_graph(student: Student, classes: Sequence[str], clip_seconds: float) -> bytes:
+def onnx_graph(
+    student: Student, classes: Sequence[str], clip_seconds: float, timed_pairs: bool
+) -> bytes:
     metadata = {
         "classes": json.dumps(classes),
         "clip_seconds": str(clip_seconds),
         "num_pairs": str(student_member.NUM_PAIRS),
         "pair_rate": str(PAIR_RATE),
-        "timed_pairs": "true",
-        "sampling": student_member.SAMPLING,
+        "timed_pairs": json.dumps(timed_pairs),
+        "sampling": student_member.TIMED_SAMPLING
+        if timed_pairs
+        else student_member.COUNTED_SAMPLING,
     }
     shapes = [(2 * student_member.NUM_PAIRS, *size, 3) for size in ((48, 64), (90, 50))]
     return onnx_bytes(student, clip_signature(shapes, {1: "height", 2: "width"}), metadata)

@@ -24,6 +24,7 @@ TESTED_PAIRS = slice(1, None, 3)
 class ExtractStudentInputs(VideoArguments, kw_only=True):
     network: Path  # Output of `fetch_image_network`.
     side_px: int
+    timed_pairs: bool = False
     ids: Path | None = None  # JSON list of the videos to process; by default, all.
     appearance: Output  # Pooled features of the image network; `out` has the motion maps.
 
@@ -36,22 +37,23 @@ def main(args: ExtractStudentInputs) -> None:
         )
 
     def motion(path: Path) -> Features:
-        pairs = read_pairs(path, has_timed_pairs=True, num_pairs=NUM_STORED_PAIRS)
+        pairs = read_pairs(path, args.timed_pairs, NUM_STORED_PAIRS)
         return motion_maps(from_numpy(pairs)).flatten(1).half().numpy()
 
     def appearance(path: Path) -> Features:
-        pairs = read_pairs(path, has_timed_pairs=True)
+        pairs = read_pairs(path, args.timed_pairs)
         return appearance_features(network, args.side_px, from_numpy(pairs)).numpy()
 
     videos, stamp = read_probed(args.videos), args.stamp()
     if args.ids:
         wanted = set(json.loads(args.ids.read_bytes()))
         videos = [video for video in videos if video.video_id in wanted]
+    suffix = "-timed" if args.timed_pairs else ""
     for out, read, name in (
         (args.out, motion, "motion"),
         (args.appearance, appearance, f"{sampled_digest(args.network)}-{args.side_px}"),
     ):
-        cache = CACHES["extract_student_inputs"] / f"{stamp['code']}-{name}-timed"
+        cache = CACHES["extract_student_inputs"] / f"{stamp['code']}-{name}{suffix}"
         write_shard_features(replace(args, out=out), videos, read, None, cache, stamp)
 
 

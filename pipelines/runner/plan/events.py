@@ -171,7 +171,10 @@ def network_parts(plan: Plan, target: str, stage: str) -> list[str]:
     """Return the video network's inputs for the recording of `stage`; [] without a network."""
     if not has_network(plan, target):
         return []
-    return parts_of(plan, extract_steps(plan, source_of(plan, stage).for_video_network()))
+    timed_pairs = plan.stages[train_network(plan, target)].settings.get("timed_pairs", False)
+    return parts_of(
+        plan, extract_steps(plan, source_of(plan, stage).for_video_network(timed_pairs))
+    )
 
 
 @addressed(VIDEO_NETWORKS)
@@ -187,8 +190,8 @@ def train_network(plan: Plan, target: str) -> Stage:
     settings = _recording_settings(plan, target, steps)
     del settings["dataset"]
     settings["recipe"] = plan.setting(preset, "video_network")
-    settings["timed_pairs"] = True  # Only keeps the hash of release 0.16.
-    sources = [source.for_video_network() for source in _sources(plan, target, steps)]
+    timed_pairs = settings["timed_pairs"] = plan.setting(preset, "timed_pairs") is not False
+    sources = [source.for_video_network(timed_pairs) for source in _sources(plan, target, steps)]
     maps = [part for source in sources for part in parts_of(plan, extract_steps(plan, source))]
     return Stage(settings, maps=maps)
 
@@ -246,7 +249,8 @@ def _training(plan: Plan, target: str, steps: StepSettings, is_forced: bool = Fa
     parts = [part for source in sources for part in parts_of(plan, extract_steps(plan, source))]
     for source in sources if is_forced and not plan.datasets.is_dry else ():
         _remove_outdated_parts(source)
-        _remove_outdated_parts(source.for_video_network())
+        for timed_pairs in (True, False):
+            _remove_outdated_parts(source.for_video_network(timed_pairs))
     settings = _recording_settings(plan, target, steps)
     stage = Stage(settings, features=parts, looks_encoder=_encoder_file(plan, target))
     if has_network(plan, target):

@@ -145,12 +145,3 @@ def test_the_settings_of_the_removed_export_of_flow_are_dropped():
     Path("config.yaml").write_text("presets: {paper: {motion: {export: {format: png}, flow: {}}}}")
 
     assert default_layers() == [{"presets": {"paper": {"motion": {"flow": {}}}}}]
-
-
-def test_only_training_without_timed_pairs_is_refused():
-    Path("config.yaml").write_text("presets: {cpu: {timed_pairs: true}}")
-    assert default_layers() == [{"presets": {"cpu": {}}}]
-
-    Path("config.yaml").write_text("presets: {cpu: {timed_pairs: false}}")
-    with pytest.raises(ConfigError, match="timed_pairs"):
-        default_layers()

@@ -184,7 +184,7 @@ def test_only_rare_background_is_raised():
 
 
 CLASSES = ["other", "rise", "sink"]
-NETWORKS = [FoldVideoNetwork(b"graph", CLASSES, [])]
+NETWORKS = [FoldVideoNetwork(b"graph", CLASSES, [], has_timed_pairs=True)]
 
 
 def with_network(one, shown_events):

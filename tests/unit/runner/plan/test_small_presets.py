@@ -6,6 +6,7 @@ import torch
 from pipelines.io.errors import ConfigError
 from pipelines.papers.pretraining.pretrain_instance_recognition import nce_loss
 from pipelines.runner.plan.stage import ADDRESS
+from pipelines.runner.plan.student import extract_student_inputs
 from pipelines.runner.plan.table_rows import definition
 from pipelines.runner.plan.tables import build_table
 from tests.workflow.workspace import write_ucf101
@@ -205,3 +206,13 @@ def test_table_5_says_where_its_values_and_labels_come_from(make_plan, tmp_path)
     assert "VCOP" in rows["random"]["note"]
     assert "teacher" not in rows["mers"]["note"]
     assert [rows[name]["source"] for name in ("random", "mars", "mers")] == ["", "", "ucf101"]
+
+
+@pytest.mark.parametrize(
+    ("preset", "address"), [("cpu", "7227caf9a7c6"), ("laptop_tables", "087f733392c1")]
+)
+def test_students_of_release_0_16_keep_their_inputs(make_plan, tmp_path, preset, address):
+    write_ucf101(tmp_path / "data/ucf101")
+    plan = make_plan(targets={"ucf101": {"preset": preset}})
+
+    assert address in extract_student_inputs(plan, preset, "ucf101")

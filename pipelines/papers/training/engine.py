@@ -185,6 +185,10 @@ class Run:
             self._restore_buffer(name, values, name in state["task"])
         self.task.load_state_dict(state["task"])
         self.optimizer.load_state_dict(state["optimizer"])
+        # Fused Adam needs its moments in the weights' memory format, which depends on the GPU.
+        for weight, moments in self.optimizer.state.items():
+            for name in moments.keys() & {"exp_avg", "exp_avg_sq"}:
+                moments[name] = torch.empty_like(weight).copy_(moments[name])
         self.scaler.load_state_dict(state["scaler"])
         # SyncBatchNorm keeps the layer order, so the saved train/eval modes still match.
         for layer, mode in zip(self.task.modules(), state["modes"], strict=True):

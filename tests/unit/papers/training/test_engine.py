@@ -1,3 +1,4 @@
+import copy
 import errno
 import logging
 import math
@@ -14,6 +15,7 @@ from torch.nn import functional
 from torch.optim import SGD, Adam, AdamW
 
 from pipelines.io.errors import MachineError, PipelineError
+from pipelines.models.device import channels_last
 from pipelines.papers.training import engine
 from pipelines.papers.training.engine import CheckpointFolder, Run, mean_score, train
 from pipelines.papers.training.monitors import NonFiniteError
@@ -206,6 +208,30 @@ def test_a_run_that_accumulates_resumes_at_its_batches(tmp_path):
 
     assert asked == [(0, 2 * NUM_STEPS), (8, 2 * NUM_STEPS)]
     assert_equal_state(again.state(), whole.state())
+
+
+@pytest.mark.parametrize("was_channels_last", [False, True])
+def test_fused_adam_resumes_in_another_memory_format(was_channels_last):
+    def convolution_run(is_channels_last):
+        torch.manual_seed(0)
+        task = Task()
+        task.model = nn.Conv3d(3, 4, 3)
+        if is_channels_last:
+            channels_last(task)
+        return Run(task, Adam(task.parameters(), 0.1, fused=True), RecipeConfig())
+
+    def step(run):
+        run.optimizer.zero_grad()
+        run.task.model(torch.arange(81.0).sin().reshape(1, 3, 3, 3, 3)).square().sum().backward()
+        run.optimizer.step()
+
+    whole, resumed = convolution_run(was_channels_last), convolution_run(not was_channels_last)
+    step(whole)
+    resumed.resume(copy.deepcopy(whole.state()))
+    step(whole)
+    step(resumed)
+
+    torch.testing.assert_close(resumed.task.model.weight, whole.task.model.weight)
 
 
 def test_checkpoints_keep_their_distance(checkpoints):

@@ -1,5 +1,6 @@
 """Command: try a user's code and checkpoints on random clips, before any video is processed."""
 
+import math
 import re
 import sys
 import traceback
@@ -26,7 +27,7 @@ from pipelines.models.recomputation import recompute_activations
 from pipelines.papers.evaluation import trial_findings as findings
 from pipelines.papers.evaluation.retrieve import check_map, pool_map
 from pipelines.papers.pretraining.import_weights import load_file
-from pipelines.papers.pretraining.pretrain_own import NO_GRADIENT, OwnTask
+from pipelines.papers.pretraining.pretrain_own import OwnTask
 from pipelines.papers.training import distributed
 from pipelines.papers.training.engine import on_device
 from pipelines.papers.training.fitting import Fit, choose_fit
@@ -46,7 +47,9 @@ from pipelines.settings.training import RecipeConfig
 # On a CPU, such as a login node's, a test batch with more pixels than this is reduced to two
 # videos.
 MAX_PIXELS = 3_000_000
-NUM_GRADIENT_STEPS = 8  # An objective must reach the backbone within this many steps.
+# An objective must reach the backbone in one of these steps. It may first fill a queue, or warm up
+# its head.
+GRADIENT_STEPS = (*range(1, 8), 100, 1000, 10_000, 100_000)
 _NEEDS_GPU = re.compile(r"CUDA|NVIDIA|GPU")
 
 
@@ -180,12 +183,17 @@ def _try_training(
 
 
 def _check_gradient(task: OwnTask, batch: Batch, recipe: RecipeConfig, reference: str) -> None:
-    """Refuse an objective that never reaches the backbone; it may fill a queue first."""
-    for step in range(1, NUM_GRADIENT_STEPS):
+    """Refuse an objective that never reaches the backbone."""
+    last_step = recipe.schedule.length - 1 if recipe.schedule.unit == "steps" else math.inf
+    for step in GRADIENT_STEPS:
         if findings.is_disconnected(task.model.backbone):
-            _take_step(task, batch, recipe, Fit(), step)
+            _take_step(task, batch, recipe, Fit(), int(min(step, last_step)))
     if findings.is_disconnected(task.model.backbone):
-        raise ConfigError(f"{reference}: {NO_GRADIENT}")
+        raise ConfigError(
+            f"{reference}: no gradient reaches the backbone, the only part that is saved; check "
+            "for detach() and no_grad(). To freeze it on purpose, call "
+            "backbone.requires_grad_(False)"
+        )
 
 
 def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit, step: int = 0) -> Tensor:

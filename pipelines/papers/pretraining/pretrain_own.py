@@ -1,7 +1,6 @@
 """Command: pretrain with a user's objective; docs/own_code.md describes its interface."""
 
 import functools
-import math
 import random
 from dataclasses import replace
 from numbers import Real
@@ -17,7 +16,6 @@ from pipelines.models.memory import NoEstimateError, Pass, peak_bytes
 from pipelines.papers.pretraining import method
 from pipelines.papers.training.distributed import num_processes, rank
 from pipelines.papers.training.engine import MICRO_BATCHES
-from pipelines.papers.training.history_remarks import MIN_STEPS
 from pipelines.papers.training.monitors import weight_change
 from pipelines.papers.training.tasks import Batch, Task, videos_of
 from pipelines.papers.training.trainer import Training
@@ -30,10 +28,6 @@ RESERVED = {"step", "num_steps", "learning_rate", "validation_score", MICRO_BATC
 # Heads with fewer outputs are not checked for collapse, since they may be regressions.
 MIN_EMBEDDING_SIZE = 8
 HEAD_LAYERS = (nn.Linear, nn.Conv1d, nn.Conv2d, nn.Conv3d)
-NO_GRADIENT = (
-    "no gradient reaches the backbone, the only part that is saved; check for detach() and "
-    "no_grad(). To freeze it on purpose, call backbone.requires_grad_(False)"
-)
 
 
 class OwnTask(Task):
@@ -44,7 +38,6 @@ class OwnTask(Task):
     def __init__(self, model: Classifier, recipe: OwnRecipe, seed: int) -> None:
         super().__init__()
         self.model, self._seed = model.train(), seed
-        self._num_steps_without_gradient: float = 0  # -inf once the backbone has had a gradient.
         _seed_other_libraries(seed)
         with torch.random.fork_rng(devices=[]):
             torch.default_generator.manual_seed(seed)
@@ -87,27 +80,14 @@ class OwnTask(Task):
         return torch.as_tensor(self.objective.score(batch))
 
     def before_step(self, step: int) -> None:
-        if step >= MIN_STEPS:  # A resumed training has passed the check.
-            self._num_steps_without_gradient = -math.inf
         _seed_other_libraries(self._seed, step, rank())
         if hasattr(self.objective, "before_step"):
             self.objective.before_step(step)
 
     @torch.no_grad()
     def after_step(self) -> None:
-        if self._num_steps_without_gradient >= 0:
-            self._count_missing_gradient()
         if hasattr(self.objective, "after_step"):
             self.objective.after_step()
-
-    def _count_missing_gradient(self) -> None:
-        """Stop if none of the first steps trains the backbone, unless it is frozen."""
-        weights = [weight for weight in self.model.backbone.parameters() if weight.requires_grad]
-        if any(weight.grad is not None and weight.grad.any() for weight in weights):
-            self._num_steps_without_gradient = -math.inf
-        self._num_steps_without_gradient += bool(weights)
-        if self._num_steps_without_gradient == MIN_STEPS:
-            raise code_loading.error_at(self.objective.forward, NO_GRADIENT)
 
     def projection_heads(self) -> list[nn.Module]:
         """Return the modules to monitor for collapse: the backbone and each head's last layer."""

@@ -6,18 +6,12 @@ from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 
-import msgspec
 import pytest
-import torch
 
-from pipelines.io import code_loading
-from pipelines.io.code_files import Code
 from pipelines.io.errors import ConfigError
-from pipelines.models.heads import build_classifier
 from pipelines.papers.evaluation import try_stages
 from pipelines.papers.evaluation.prediction_store import PredictionRow, write_predictions
-from pipelines.papers.pretraining.pretrain_own import OwnTask
-from pipelines.papers.training.history_remarks import COLLAPSED, MIN_STEPS
+from pipelines.papers.training.history_remarks import COLLAPSED
 from pipelines.papers.training.history_store import write_history
 from pipelines.runner import trials
 from pipelines.runner.plan import evaluation, figures
@@ -26,7 +20,6 @@ from pipelines.runner.plan.pretraining import pretrain
 from pipelines.runner.plan.table_names import build_latex_table
 from pipelines.runner.plan.tables import build_table
 from pipelines.runner.stored_runs import list_runs
-from pipelines.settings.pretraining import OwnRecipe
 from tests.commands import run_command
 from tests.own_code import NET, OBJECTIVE, folder, write  # noqa: F401 - a fixture
 
@@ -321,32 +314,17 @@ LATE = OBJECTIVE.replace(
     FEATURES, f"({FEATURES} if self.step > 2 else torch.ones(self.head.in_features))"
 )
 LATE += "\n    def before_step(self, step):\n        self.step = step\n"
+WARMED_UP = LATE.replace("self.step > 2", "self.step > 300")
 
 
-@pytest.mark.parametrize("text", [DETACHED, FROZEN, LATE], ids=["detached", "frozen", "late"])
+@pytest.mark.parametrize(
+    "text", [DETACHED, FROZEN, LATE, WARMED_UP], ids=["detached", "frozen", "late", "warmed_up"]
+)
 def test_an_objective_must_reach_the_backbone_unless_it_freezes_it(planned, text):
     write("flow.py", text)
     plan = planned()
     stage = plan.stages[pretrain(plan, "smoke", "mine", SOURCE, 0)]
+    stage.settings["recipe"]["schedule"] |= {"unit": "steps", "length": 500}
 
     with pytest.raises(ConfigError, match="requires_grad_") if text == DETACHED else nullcontext():
         run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
-
-
-@pytest.mark.parametrize(("gradient", "first_step"), [(0.0, 0), (1.0, 0), (0.0, MIN_STEPS)])
-def test_a_new_training_stops_if_the_backbones_gradient_stays_zero(planned, gradient, first_step):
-    plan = planned()
-    stage = plan.stages[pretrain(plan, "smoke", "mine", SOURCE, 0)]
-    recipe = msgspec.convert(stage.settings["recipe"], OwnRecipe)
-    with code_loading.allowing(msgspec.convert(stage.code, dict[str, Code])):
-        task = OwnTask(build_classifier("tiny3d", 3, 2, 0.0, seed=0), recipe, seed=0)
-    for weight in task.parameters():
-        weight.grad = torch.full_like(weight, gradient)
-
-    def train():
-        for step in range(first_step, first_step + MIN_STEPS):
-            task.before_step(step)
-            task.after_step()
-
-    with nullcontext() if gradient or first_step else pytest.raises(ConfigError, match="gradient"):
-        train()

@@ -131,8 +131,8 @@ def order_jobs(scheduler: Snakemake, may_start: Callable[[Snakemake], bool]) -> 
     select = scheduler.job_selector
 
     def select_in_order(jobs: Collection[Snakemake]) -> list[Snakemake]:
-        # If no job is running, the awaited ones can't finish, as after a failure.
-        allowed = {job for job in jobs if may_start(job)}
+        # After a failure, or if no job is running, the awaited jobs may never finish.
+        allowed = {job for job in jobs if scheduler.failed or may_start(job)}
         selected = select(allowed if allowed or scheduler.running else jobs)
         return sorted(selected, key=lambda job: -job.priority)
 

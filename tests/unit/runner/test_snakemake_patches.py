@@ -1,6 +1,7 @@
 import logging
 import threading
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 import snakemake
@@ -42,3 +43,15 @@ def test_many_rounds_of_scheduling_leave_one_wake_up(monkeypatch):
         timer.join()
 
     assert [scheduler._open_jobs.acquire(blocking=False) for _ in range(2)] == [True, False]
+
+
+@pytest.mark.parametrize(
+    ("running", "failed", "is_held"),
+    [({"flow"}, set(), True), ({"flow"}, {"teacher"}, False), (set(), set(), False)],
+)
+def test_a_job_is_held_back_only_while_the_awaited_ones_can_finish(running, failed, is_held):
+    scheduler = SimpleNamespace(job_selector=lambda jobs: jobs, running=running, failed=failed)
+    job = Mock(priority=10)
+    patches.order_jobs(scheduler, may_start=lambda job: False)
+
+    assert scheduler.job_selector({job}) == ([] if is_held else [job])

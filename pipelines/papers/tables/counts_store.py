@@ -2,7 +2,8 @@
 
 import csv
 import io
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from itertools import chain, count, takewhile, zip_longest
 from pathlib import Path
 from typing import NamedTuple
 
@@ -16,11 +17,11 @@ from pipelines.papers.tables.counts import Count, Counts, recordings_of
 class CountsLine(NamedTuple):
     """The test results behind a table, from which `pipelines.paired_gains` computes its gains.
 
-    Each run and measure has the lines `correct` and `total`, and may have a line `outcomes`, with a
-    digit per video: 1 if it is correct. After the columns below comes one column per test
-    recording, empty if the run did not test it. A video without a group is its own recording.
-    The measures map and pretext_top1 have the single column `(all)`, where `correct` is the score
-    as a fraction and `total` is 1.
+    Each run and measure has the lines `correct` and `total`. The lines `video_1`, `video_2` and so
+    on may follow, with 1 if a recording's first, second or later video is correct, and else 0.
+    After the columns below comes one column per test recording, empty if the run did not test it.
+    A video without a group is its own recording. The measures map and pretext_top1 have the single
+    column `(all)`, where `correct` is the score as a fraction and `total` is 1.
     """
 
     row: str  # The table's row; for a claim, NUMBER/TABLE/ROW.
@@ -29,7 +30,7 @@ class CountsLine(NamedTuple):
     split: str  # The target's split.
     seed: int  # Random seed of the run.
     draw: int  # Index of the random label subset.
-    quantity: str  # One of correct, total and outcomes, of test videos or retrieval's queries.
+    quantity: str  # One of correct, total and video_N, of test videos or retrieval's queries.
 
 
 class TableCounts(NamedTuple):
@@ -39,16 +40,24 @@ class TableCounts(NamedTuple):
     baselines: Mapping[tuple[str, str], str]
 
 
+def _quantities() -> Iterator[str]:
+    return chain(("correct", "total"), map("video_{}".format, count(1)))
+
+
 def write_counts(path: Path, table: TableCounts) -> None:
     recordings = recordings_of(*table.counts.values())
     # Columns are positional, since a recording may have any name, such as "seed".
     lines: list[list[object]] = [[*CountsLine._fields, *recordings]]
     for key, counts in table.counts.items():
         for repeat, run in counts.items():
-            for index, quantity in enumerate(Count._fields):
-                cells = [run[name][index] if name in run else "" for name in recordings]
-                if any(map(str, cells)):
-                    lines.append([*key, table.baselines.get(key, ""), *repeat, quantity, *cells])
+            # One digit per cell: spreadsheets and pandas would read several as a number.
+            columns = [
+                (run[name].correct, run[name].total, *run[name].outcomes) if name in run else ()
+                for name in recordings
+            ]
+            run_lines = zip_longest(*columns, fillvalue="")
+            for quantity, cells in zip(_quantities(), run_lines, strict=False):
+                lines.append([*key, table.baselines.get(key, ""), *repeat, quantity, *cells])
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     writer.writerows([as_cell(str(cell)) for cell in line] for line in lines)
@@ -65,10 +74,12 @@ def read_counts(path: Path) -> TableCounts:
         ) from error
 
 
-def _checked(count: Count, recording: str) -> Count:
-    if count.outcomes and count[:2] != (count.outcomes.count("1"), len(count.outcomes)):
-        raise ValueError(f"the outcomes of {recording} contradict its counts")
-    return count
+def _parsed_count(recording: str, correct: str, total: str, *videos: str) -> Count:
+    outcomes = "".join(video.removesuffix(".0") for video in videos)  # pandas writes floats.
+    parsed = Count(float(correct), int(total.removesuffix(".0")), outcomes)
+    if outcomes and parsed[:2] != (outcomes.count("1"), len(outcomes)):
+        raise ValueError(f"the videos of {recording} contradict its counts")
+    return parsed
 
 
 def _parsed(lines: list[list[str]]) -> TableCounts:
@@ -87,11 +98,11 @@ def _parsed(lines: list[list[str]]) -> TableCounts:
             baselines[row, measure] = baseline
     for (row, measure), runs in counts.items():
         for repeat, run in runs.items():
-            cells.setdefault((row, measure, repeat, "outcomes"), [""] * (len(lines[0]) - start))
-            columns = [cells.get((row, measure, repeat, field), []) for field in Count._fields]
-            if any(len(numbers) != len(lines[0]) - start for numbers in columns):
+            keys = ((row, measure, repeat, quantity) for quantity in _quantities())
+            run_lines = [cells[key] for key in takewhile(cells.__contains__, keys)]
+            if len(run_lines) < 2 or any(len(line) != len(lines[0]) - start for line in run_lines):
                 raise ValueError(f"the seed {repeat.seed} of {row} is incomplete")
-            for name, correct, total, outcomes in zip(lines[0][start:], *columns, strict=True):
-                if correct or total:
-                    run[name] = _checked(Count(float(correct), int(total), outcomes), name)
+            for name, *column in zip(lines[0][start:], *run_lines, strict=True):
+                if any(column):
+                    run[name] = _parsed_count(name, *column)
     return TableCounts(counts, baselines)

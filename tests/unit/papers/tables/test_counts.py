@@ -1,6 +1,7 @@
 import math
 
 import numpy as np
+import pandas as pd
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -200,6 +201,18 @@ def test_edited_counts_are_refused(stored, edit):
 
     with pytest.raises(PipelineError, match=r"counts\.csv"):
         paired_gains(stored)
+
+
+@pytest.mark.parametrize("size", [5, 25])
+def test_counts_survive_a_program_that_reads_their_cells_as_numbers(tmp_path, size):
+    path, recordings = tmp_path / "counts.csv", ["a"] * size + ["b"] * 3
+    run = counted([index % 2 == 1 for index in range(len(recordings))], recordings)
+    table = TableCounts({("row", "top1"): {Repeat("split", 0): run}}, {})
+    write_counts(path, table)
+
+    pd.read_csv(path).to_csv(path, index=False)
+
+    assert read_counts(path) == table
 
 
 NAMES = st.text("a1=+-',;\"ü/", min_size=1, max_size=4) | st.just("seed")

@@ -14,7 +14,6 @@ import numpy as np
 
 from pipelines.features.appearance import ImageEncoder
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError
-from pipelines.io.file_identity import size_and_time
 from pipelines.io.progress import Progress
 from pipelines.io.system import interruptible
 from pipelines.io.threads import num_processors, on_a_core
@@ -53,6 +52,7 @@ from pipelines.labs.tracks.tracks import CropMode
 from pipelines.video.frame_size import on_small_frames
 from pipelines.video.pause_setting import read_pause_setting
 from pipelines.video.unfinished import Unfinished
+from pipelines.video.video_versions import version_of
 
 # For detection with a clip classifier: the window step, and the minimum probability of an event.
 PART_SECONDS, MIN_PROBABILITY = 0.5, 0.7
@@ -277,7 +277,7 @@ def _states(videos: Sequence[str], searcher: Searcher | WindowClassifier) -> dic
                 [source.address, source.tracks, *Digests.of(source, None), pauses]
             )
         elif pauses:
-            states[video] = f"{size_and_time(video)} {pauses}"
+            states[video] = f"{version_of(video, is_quick=True).digest} {pauses}"
     return states
 
 

@@ -11,7 +11,7 @@ from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.detections import Detections, Searched
 from pipelines.labs.events.event_exports import write_events
-from pipelines.labs.events.find_events import joined_parts
+from pipelines.labs.events.find_events import _states, joined_parts
 from pipelines.labs.observations.time_budget import budget_bytes, budget_rows
 from pipelines.video.unfinished import Unfinished
 from tests.annotation_files import by_video, events_of
@@ -110,6 +110,18 @@ def test_a_stopped_search_goes_on(tmp_path):
         assert unfinished.begin([str(video)], model="1") == {str(video): [searched]}
         assert unfinished.begin([str(video)], model="2") == {}
     assert not unfinished.path.exists()
+
+
+def test_a_corrected_frame_rate_is_noticed_beside_a_pause_setting(tmp_path):
+    for name, text in {"day.h264": "a", "pauses.txt": "still", "fps.txt": "25"}.items():
+        (tmp_path / name).write_text(text)
+    videos = [str(tmp_path / "day.h264")]
+    states = _states(videos, None)
+    assert _states(videos, None) == states
+
+    (tmp_path / "fps.txt").write_text("30")
+
+    assert _states(videos, None) != states
 
 
 def test_confident_windows_of_one_class_are_one_event():

@@ -475,7 +475,8 @@ def _results(
     from pipelines.features.windows import num_parts
     from pipelines.io.progress import Progress
 
-    identity = {"model": model.description.digest, "every": every, "shown": shown}
+    digest = model.description.digest + model.description.code_digest
+    identity = {"model": digest, "every": every, "shown": shown}
     finished = unfinished.begin(videos, **identity) if unfinished else {}
     by_video = {video: finished.get(video, []) for video in videos}
     num_finished = {video: len(results) for video, results in by_video.items()}

@@ -47,9 +47,7 @@ class Request(NamedTuple):
             if expected.get(key, value) != value
         ]
         if not ours.is_comparable(description):
-            name = description.name or "another model"
-            other = "another version or other settings of it" if name == ours.name else name
-            differences = [f"the model {ours.name}, found {other}"]
+            differences = [f"the model {ours.name}, found {ours.name_of_other(description)}"]
         if differences:
             raise ConfigError(
                 f"{output}: expected features with {differences[0]}. They can't be mixed: give the "

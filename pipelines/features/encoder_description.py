@@ -2,14 +2,18 @@
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Self
 
 import msgspec
 import numpy as np
 
 from pipelines.io.arrays import FloatArray
+from pipelines.io.code_files import read_code
 from pipelines.io.errors import ConfigError, option
+from pipelines.io.file_identity import digest_of
+
+CODE = "backbone_code"  # The setting with the digest of a user's own backbone.
 
 
 @dataclass(frozen=True)
@@ -23,6 +27,27 @@ class Description:
     classes: tuple[str, ...] = ()  # Only a classifier has them.
     # The [start, end) of the columns of "motion" and of "appearance". Only `builtin` has them.
     halves: Mapping[str, Sequence[int]] = field(default_factory=dict)
+
+    @property
+    def code_digest(self) -> str:
+        """The digest of a user's own backbone; "" without one."""
+        return str((self.settings or {}).get(CODE, ""))
+
+    def with_code(self, reference: str | None) -> Self:
+        """Add the backbone `FILE.py:NAME` to the settings: its text, but not its path."""
+        if reference is None:
+            return self
+        code = read_code(reference)
+        digest = digest_of(json.dumps([code.name, *code.files.values()]).encode())[:16]
+        return replace(self, settings={**(self.settings or {}), CODE: digest})
+
+    def name_of_other(self, other: Description) -> str:
+        """Describe an encoder that is not comparable with this one, for a message."""
+        if self.digest == other.digest and self.code_digest != other.code_digest:
+            return "this model with other code in --backbone"
+        if self.name == other.name:
+            return f"another version of {other.name}"
+        return other.name or "another model or an earlier version"
 
     def is_comparable(self, other: Description) -> bool:
         settings = self.settings, other.settings

@@ -132,8 +132,8 @@ class NetworkEncoder(Encoder):
         self, name: str, digest: str, config: NetworkConfig, arrays: Arrays, checkpoint: Checkpoint
     ) -> None:
         settings = as_settings(frames=config.frames, clips=config.clips, test=config.test)
-        self.description, self._checkpoint = Description(name, digest, settings), checkpoint
-        self.checkpoint_path = checkpoint.path
+        self.description = Description(name, digest, settings).with_code(checkpoint.code)
+        self._checkpoint, self.checkpoint_path = checkpoint, checkpoint.path
         with allowing_backbone(checkpoint.code, _input_shapes(config)):
             self.backbone = VideoNetwork(config, 0, arrays, checkpoint.device)
         self.sources = [self.backbone]

@@ -127,9 +127,8 @@ def find_events(
     with Unfinished(out, Searched) if out else nullcontext() as journal:
         # With --min-gap or --min-bout, events may still change, so don't print them early.
         is_streamed = verbose and criterion == NO_CRITERION
-        detections = search_all(
-            recordings, searcher, classes, journal, search.identity, is_streamed
-        )
+        identity = search.identity + model.description.code_digest
+        detections = search_all(recordings, searcher, classes, journal, identity, is_streamed)
         detections = detections.finish(search)
         if verbose and not is_streamed:
             for recording in detections.recordings:

@@ -58,7 +58,7 @@ def read_model(path: str | Path, device: str | None = None, backbone: str | None
     with allowing_backbone(backbone, shapes):
         model = Model(config, arrays, device, fault and _refusal(folder, fault))
     model.folder = folder.absolute()
-    model.description = replace(model.description, name=slashed(path))
+    model.description = replace(model.description, name=slashed(path)).with_code(backbone)
     return model
 
 

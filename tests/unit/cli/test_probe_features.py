@@ -15,6 +15,7 @@ from pipelines import evaluate, load_model
 from pipelines.cli import probe_clips, probe_features
 from pipelines.cli.main import build_parser, main
 from pipelines.features.network_encoder import NetworkEncoder, load_network
+from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.io.file_identity import file_digest
 from pipelines.models.heads import build_classifier
@@ -28,6 +29,7 @@ from pipelines.video.datasets.pretraining_videos import (
 )
 from pipelines.video.probe_videos import part_of, probe_file
 from pipelines.video.segments import segment_id
+from tests.own_code import NET
 from tests.simulated_cuda.machines import with_gpus
 
 pytestmark = pytest.mark.slow
@@ -36,11 +38,11 @@ BACKBONE = "r2plus1d-tiny"
 CLIPS = [f"{label}/day{day}/1.avi" for day in range(4) for label in "ab"]
 
 
-def write_network(folder, seed):
+def write_network(folder, seed, backbone=BACKBONE):
     clips = ClipConfig(num_frames=2, crop_px=16)
     stamp = {"config": msgspec.json.encode({"clips": clips}).decode(), "seed": "0"}
-    state = build_classifier(BACKBONE, 3, 0, 0.0, seed).state_dict()
-    save_model(Path(folder, "model.pt"), ModelMeta(BACKBONE, "rgb", 0), state, stamp)
+    state = build_classifier(backbone, 3, 0, 0.0, seed).state_dict()
+    save_model(Path(folder, "model.pt"), ModelMeta(backbone, "rgb", 0), state, stamp)
     Path(folder, "frames.json").write_bytes(msgspec.json.encode(FramesConfig(size=(24, 32))))
 
 
@@ -191,6 +193,35 @@ def test_the_probe_embeds_each_clip_once(monkeypatch):
     monkeypatch.setattr(NetworkEncoder, "encode", None)
 
     pd.testing.assert_frame_equal(evaluate("net", "clips", new_clips=True).scores, first.scores)
+
+
+def test_vectors_of_an_edited_backbone_are_not_reused():
+    code = "net.py:build"
+    Path("net.py").write_text(NET)
+    with allowing_backbone(code, {code: (2, 16)}):
+        write_network("own", 1, code)
+
+    def run(command):
+        main(build_parser().parse_args([*command.split(), "--backbone", code]))
+
+    commands = [
+        f"embed own clips/{CLIPS[0]} -o t.parquet",
+        f"embed own clips/{CLIPS[0]} --every 1s -o arrays/",
+        f"search own clips/{CLIPS[1]} --in t.parquet -o hits.csv",
+    ]
+    for command in commands:
+        run(command)
+    run("evaluate own clips --new-clips")
+    Path("net.py").write_text(NET.replace("ReLU", "Tanh"))
+
+    for command in commands:
+        with pytest.raises(ConfigError, match="--backbone"):
+            run(command)
+    run("evaluate own clips --new-clips")
+    cached = {np.load(file).tobytes() for file in Path("scratch/probe").iterdir()}
+    assert load_model("own", backbone=code).embed(f"clips/{CLIPS[0]}").tobytes() in cached
+    Path("net.py").write_text(NET)
+    run(commands[0])
 
 
 def test_our_table_is_scored_like_its_network_without_the_clips_that_it_saw(make_video):

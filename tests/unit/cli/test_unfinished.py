@@ -9,6 +9,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from pipelines.features.encoder_description import Description
 from pipelines.io.errors import PipelineError
 from pipelines.io.system import lock
 from pipelines.labs.inference.model import Model, Prediction
@@ -53,8 +54,26 @@ def test_an_interrupted_command_resumes(motion, videos, judged, command, options
     motion(command, videos, "-o", "found/all.parquet", *options)
 
     assert judged() == every[3:]
-    whole, stopped = (pd.read_parquet(name) for name in ("whole.parquet", "found/all.parquet"))
+    whole, stopped = (
+        # The status of a file that was just written is random.
+        pd.read_parquet(name).drop(columns="status", errors="ignore")
+        for name in ("whole.parquet", "found/all.parquet")
+    )
     pd.testing.assert_frame_equal(whole, stopped)
+
+
+@pytest.mark.slow
+def test_predictions_of_other_backbone_code_are_not_resumed(motion, videos, judged, monkeypatch):
+    judged.stop_at = 3
+    with pytest.raises(SystemExit):
+        motion("predict", videos, "-o", "all.csv")
+    judged.stop_at = None
+    judged()
+    monkeypatch.setattr(Description, "code_digest", "edited")
+
+    motion("predict", videos, "-o", "all.csv")
+
+    assert len(judged()) == 4
 
 
 def test_results_of_changed_files_and_other_options_are_forgotten(tmp_path):

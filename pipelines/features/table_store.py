@@ -25,7 +25,7 @@ from pipelines.io.parquet import (
     read_stamp,
     schema_of,
 )
-from pipelines.io.system import slashed
+from pipelines.io.system import relative, slashed
 from pipelines.io.upgrade.builtin_vectors import upgrade_stamp
 from pipelines.io.upgrade.shards import TABLE_FORMAT
 from pipelines.io.upgrade.video_versions import table_versions
@@ -165,14 +165,16 @@ class FeatureTable:
         self.description = Description.of_stamp(self.stamp)
         self._folder, self._here = Path(self.stamp["folder"]), Path.cwd()
         self._is_from_here = self._folder == self._here
+        # If the whole project was copied, the original of this table is still in its old folder.
+        original = self._folder / relative(path, self._here)
+        self._is_copy = original.is_file() and not original.samefile(path)
 
     def check_encoder(self, description: Description) -> None:
         """Raise a ConfigError unless an encoder's vectors are comparable with the table's."""
         if not description.is_comparable(self.description):
-            name = self.description.name or "another"
             raise ConfigError(
                 f"{self.path}: expected embeddings of this model, found those of "
-                f"{'another version of ' * (name == description.name)}{name}; "
+                f"{description.name_of_other(self.description)}; "
                 f"{_advise_former_model(self.stamp)}run "
                 "motion embed again, with another -o"
             )
@@ -191,7 +193,7 @@ class FeatureTable:
 
     def added_fields(self) -> list[pa.Field]:
         """Return the columns that a user has added."""
-        usual = table_schema(has_classes=True).names
+        usual = table_schema(bool(self.description.classes)).names
         return [field for field in pq.read_schema(self.path) if field.name not in usual]
 
     def batches(self, columns: Sequence[str] | None = None) -> Iterator[Batch]:
@@ -206,11 +208,12 @@ class FeatureTable:
                 yield with_texts(batch, digest=digests, status=statuses)
 
     def path_of(self, video: str, version: Version = UNKNOWN) -> str:
-        """Make a stored path valid in the working directory, also after the project has moved."""
+        """Make a stored path valid in the working directory, also in a moved or copied project."""
         if self._is_from_here:
             return video
         path = self._folder / video
-        if not path.exists() and Path(video).exists() and not is_replaced(video, version):
+        has_left = (self._is_copy and version.digest) or not path.exists()
+        if has_left and Path(video).exists() and not is_replaced(video, version):
             return video
         return slashed(path.relative_to(self._here) if path.is_relative_to(self._here) else path)
 

@@ -164,13 +164,31 @@ def test_a_moved_project_keeps_its_rows(monkeypatch, tmp_path):
     assert all(Path(video).exists() for video in pd.read_parquet(TABLE)["video"])
 
 
-def test_a_users_column_is_kept():
+def test_a_copied_project_has_each_video_once(monkeypatch, tmp_path):
     embed("monday", TABLE)
-    pq.write_table(pq.read_table(TABLE).append_column("note", pa.array(["x", "y"])), TABLE)
+    monkeypatch.chdir(shutil.copytree(tmp_path, tmp_path.with_name(f"{tmp_path.name}_copy")))
+
+    assert embed("monday", TABLE) == []
+    assert pd.read_parquet(TABLE)["video"].tolist() == ["monday/a.avi", "monday/b.avi"]
+
+
+def test_identical_videos_in_two_working_folders_both_get_rows(monkeypatch):
+    shutil.copy("monday/a.avi", "tuesday")
+    for day in ("monday", "../tuesday"):
+        monkeypatch.chdir(day)
+        embed("a.avi", f"../{TABLE}")
+
+    assert len(pd.read_parquet(f"../{TABLE}")) == 2
+
+
+@pytest.mark.parametrize("name", ["note", "predicted"])
+def test_a_users_column_is_kept(name):
+    embed("monday", TABLE)
+    pq.write_table(pq.read_table(TABLE).append_column(name, pa.array(["x", "y"])), TABLE)
 
     embed("tuesday", TABLE)
 
-    assert pq.read_table(TABLE)["note"].to_pylist() == ["x", "y", None]
+    assert pq.read_table(TABLE)[name].to_pylist() == ["x", "y", None]
 
 
 def test_arrays_stay_inside_their_folder_and_follow_a_conversion(monkeypatch):

@@ -3,8 +3,8 @@
 1. `shared_footage` proposes matches from thumbnails of 16 x 16 px.
 2. Thumbnails don't show a small animal, so trials of one arena or stimulus tie. Of those clips, the
    ones remain whose mean frame, at 48 px, has the same deviations from the others as the video's.
-3. `frame_comparison` confirms each match at up to 160 px. If the frames differ as by a logo, the
-   match holds only if the clip has complex motion and no ties. Otherwise the logo may be an animal.
+3. `frame_comparison` confirms each match at up to 160 px. If the frames differ a little, the
+   match holds only if the clip has no ties. Otherwise the difference may be another animal.
 """
 
 from collections import defaultdict
@@ -199,8 +199,12 @@ class _Search:
         if verdict == Verdict.MOTIONLESS and self._only_copies:
             # Two clips of an empty cage look alike too, but only a copy was encoded differently.
             return video.encoding() != clip.encoding()
+        # A mirrored copy has no ties among its fellow trials, yet resembles each of them mirrored.
+        is_tied = match.is_tied or (self._only_copies and video.is_mirrored)
+        if verdict == Verdict.NEARLY_SAME:
+            return not is_tied
         if verdict == Verdict.ALTERED:
-            return not match.is_tied and has_complex_motion(clip.thumbnails)
+            return not is_tied and has_complex_motion(clip.thumbnails)
         return verdict != Verdict.DIFFERENT
 
     def _break_tie(self, video: _Footage, match: Match, ties: IntArray) -> list[int]:

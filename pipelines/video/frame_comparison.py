@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import cv2
 import numpy as np
+from numpy.typing import NDArray
 
 from pipelines.io.arrays import GrayArray, IntArray
 from pipelines.io.errors import UnreadableVideoError
@@ -27,6 +28,7 @@ FINE_SIGMA_PX, COARSE_SIGMA_PX = 0.8, 4.0
 MIN_ERROR, EDGE_SHARE, FRAME_NOISE_FACTOR, LOCAL_NOISE_FACTOR, LOCAL_PX = 5.0, 0.15, 3.0, 6.0, 31
 # A frame adds detail where its edges are `EDGE_RATIO` times any within `NEARBY_PX` in the other.
 EDGE_RATIO, NEARBY_PX = 2.0, 7
+GROSS_ERROR = 4.0  # as a multiple of the least error that counts; compression reached 1.8
 FEW_FRAMES, MOST_FRAMES = 0.25, 0.6  # as shares of the frames
 # After a change of frame rate, some frames of a copy differ. But the changes in its best quarter of
 # frames correlate at 0.94 or more, and those of repeated baseball pitches at 0.87 or less.
@@ -34,9 +36,10 @@ MIN_CORRELATION = 0.9
 
 
 class Verdict(Enum):
-    SAME = auto()
+    SAME = auto()  # A logo may have been added near the border.
     MOTIONLESS = auto()  # The frames are the same, but nothing moves in them.
-    ALTERED = auto()  # The frames differ in a way that a logo or a blurred face could explain.
+    NEARLY_SAME = auto()  # The frames differ only briefly, or by a fixed pattern like a watermark.
+    ALTERED = auto()  # The motion differs in a way that an overlay or resampling could explain.
     DIFFERENT = auto()
 
 
@@ -110,19 +113,37 @@ def _judge(ours: Floats, theirs: Floats) -> Verdict:
         FRAME_NOISE_FACTOR * np.percentile(errors[:, ::2, ::2], 95, axis=(1, 2), keepdims=True),
         LOCAL_NOISE_FACTOR * np.stack([cv2.blur(frame, (LOCAL_PX, LOCAL_PX)) for frame in errors]),
     )
-    differs = errors > MIN_ERROR + EDGE_SHARE * np.minimum(*edges) + noise
+    tolerance = MIN_ERROR + EDGE_SHARE * np.minimum(*edges) + noise
+    differs = errors > tolerance
     changes = ours - ours.mean(axis=0), theirs - theirs.mean(axis=0)
-    if differs.any(axis=(1, 2)).mean() < FEW_FRAMES:
-        return Verdict.SAME if np.multiply(*changes).max() > MIN_ERROR**2 else Verdict.MOTIONLESS
-    fewer_add, more_add = sorted(
-        (differs & (first > EDGE_RATIO * _dilated(second, NEARBY_PX))).any(axis=(1, 2)).mean()
+    motion_errors = abs(changes[0] - changes[1]) / tolerance
+    moves = np.multiply(*changes).max() > MIN_ERROR**2
+    has_gross_error = motion_errors.max() > GROSS_ERROR
+    if _share_of_frames(differs) < FEW_FRAMES:
+        if has_gross_error:
+            return Verdict.NEARLY_SAME if moves else Verdict.ALTERED
+        return Verdict.SAME if moves else Verdict.MOTIONLESS
+    additions = [
+        differs & (first > EDGE_RATIO * _dilated(second, NEARBY_PX))
         for first, second in (edges, edges[::-1])
-    )
+    ]
+    fewer_add, more_add = sorted(map(_share_of_frames, additions))
     correlations = (_normalised(changes[0]) * _normalised(changes[1])).sum(axis=1)
     moves_alike = np.quantile(correlations, 1 - FEW_FRAMES) >= MIN_CORRELATION
     has_overlay = fewer_add < FEW_FRAMES and more_add >= MOST_FRAMES
-    is_altered = has_overlay or (moves_alike and fewer_add < MOST_FRAMES)
-    return Verdict.ALTERED if is_altered else Verdict.DIFFERENT
+    if not (has_overlay or (moves_alike and fewer_add < MOST_FRAMES)):
+        return Verdict.DIFFERENT
+    if not moves or _share_of_frames(motion_errors > 1) >= FEW_FRAMES:
+        return Verdict.ALTERED
+    # A logo is near the border, and nothing else differs, such as an animal that rests at a wall.
+    logo = _dilated(np.any(additions, axis=0).astype(np.float32), 2 * NEARBY_PX + 1) > 0
+    logo[:, *(slice(side // 4, -side // 4) for side in logo.shape[1:])] = False
+    is_explained = _share_of_frames(differs & ~logo) < FEW_FRAMES and not has_gross_error
+    return Verdict.SAME if has_overlay and is_explained else Verdict.NEARLY_SAME
+
+
+def _share_of_frames(mask: NDArray[np.bool]) -> float:
+    return float(mask.any(axis=(1, 2)).mean())
 
 
 def _edges(frames: Floats) -> Floats:

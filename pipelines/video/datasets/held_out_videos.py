@@ -25,6 +25,7 @@ GENERIC_NAME = re.compile(
     rf"trial|test|rec|recording)?[ _(-]*({COUNTER.pattern})?\)?",
     re.IGNORECASE,
 )
+NUMBERED = re.compile(rf"(?<!\d){COUNTER.pattern}$")
 LENGTH_TOLERANCE_SECONDS = 0.1
 
 
@@ -86,8 +87,12 @@ def _namesakes(
     counts = Counter(name(clip) for clip in labelled if UNLABELLED not in clip.roles.values())
     segments = defaultdict(list)
     by_name = {name(clip): clip for clip in clips if counts[name(clip)] == 1}
+    # A numbered name that different videos have, such as each day's fly1.mp4, is a counter too.
+    versions = Counter(stem for stem, _ in {(name(video), video.checksum) for video in videos})
+    counters = {stem for stem, count in versions.items() if count > 1 and NUMBERED.search(stem)}
     for video in videos:
-        if name(video) in by_name and not GENERIC_NAME.fullmatch(name(video)):
+        stem = name(video)
+        if stem in by_name and stem not in counters and not GENERIC_NAME.fullmatch(stem):
             segments[video.path].append(video)
     for parts in segments.values():
         clip, seconds = by_name[name(parts[0])], sum(part.duration_seconds for part in parts)

@@ -53,18 +53,45 @@ def test_a_stimulus_does_not_identify_even_a_single_clip(has_animal):
     assert not search([other], [clip])
 
 
-def test_tethered_animals_under_one_grating_are_told_apart():
-    def tethered(seed):
-        angles = np.random.default_rng(seed).uniform(0, 180, 30)
-        for number, angle in enumerate(angles):
-            frame = np.full((240, 320), 180, np.uint8)
-            frame[:60] = 128 + 100 * np.sin((np.arange(320) + 6 * number + seed) / 12)
-            yield cv2.ellipse(frame, ((160, 150), (12, 4), angle), 40, -1, cv2.LINE_AA)
+def tethered(name, angles, phase=0):
+    """Write a trial of an animal that turns in one place, below a drifting grating."""
+    frames = [np.full((240, 320), 180, np.uint8) for _ in angles]
+    for number, (frame, angle) in enumerate(zip(frames, angles, strict=True)):
+        frame[:60] = 128 + 100 * np.sin((np.arange(320) + 6 * number + phase) / 12)
+        cv2.ellipse(frame, ((160, 150), (12, 4), angle), 40, -1, cv2.LINE_AA)
+    return write_h264(Path(f"{name}.mp4"), frames)
 
-    trials = [write_h264(Path(f"{seed}.mp4"), [*tethered(seed)]) for seed in range(8)]
+
+def test_tethered_animals_under_one_grating_are_told_apart():
+    trials = [tethered(n, np.random.default_rng(n).uniform(0, 180, 30), n) for n in range(8)]
     copy = write_copy(Path("copy.mp4"), trials[2], "halved")
 
     assert search([copy, *trials[5:]], trials[:5]) == {"copy": {"2"}}
+
+
+def test_a_mirrored_copy_does_not_join_the_other_trials():
+    trials = [tethered(n, np.random.default_rng(n).uniform(0, 180, 30)) for n in range(5)]
+    clips = [*trials, write_copy(Path("copy.mp4"), trials[2], "mirrored")]
+
+    shown = search(clips, clips, only_copies=True)
+
+    assert [{key, *ids} for key, ids in shown.items()] == [{"2", "copy"}]
+
+
+def test_trials_that_differ_only_in_a_brief_response_are_told_apart():
+    trials = [tethered(n, 90.0 * (np.arange(30) // 3 == n + 2)) for n in range(6)]
+    copy = write_copy(Path("copy.mp4"), trials[1], "encoded")
+
+    assert search([copy, *trials[4:]], trials[:4]) == {"copy": {"1"}}
+
+
+@pytest.mark.parametrize("num_clips", [1, 5])
+def test_a_copy_with_a_logo_is_found_despite_simple_motion_and_ties(num_clips):
+    trials = [trial(n, 8, "turn", "screen") for n in range(num_clips)]
+    clips = [write_h264(Path(f"{n}.mp4"), frames) for n, frames in enumerate(trials)]
+    marked = [cv2.putText(frame, "a", (295, 20), 0, 0.6, 160, 2) for frame in trials[0]]
+
+    assert search([write_h264(Path("copy.mp4"), marked)], clips) == {"copy": {"0"}}
 
 
 def test_only_the_trial_of_a_clip_is_found_in_a_recording():

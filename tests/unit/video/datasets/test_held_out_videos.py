@@ -103,6 +103,16 @@ def test_the_original_of_a_cropped_clip_leaks_by_its_name(name, num_frames, trai
     assert bool(leaking_by_name([video(f"raw/{name}.avi", "z", num_frames)], clips)) == leaks
 
 
+@pytest.mark.parametrize(
+    ("name", "checksums", "leaks"),
+    [("fly1", "yz", False), ("fly1", "yy", True), ("mouse3_groom", "yz", True)],
+)
+def test_a_numbered_name_that_recurs_among_the_videos_is_a_counter(name, checksums, leaks):
+    videos = [video(f"day{n}/{name}.avi", checksum) for n, checksum in enumerate(checksums)]
+
+    assert bool(leaking_by_name(videos, [video(f"a/{name}.mp4", "x", role="test")])) == leaks
+
+
 def test_all_segments_of_a_cropped_clips_original_leak():
     original = segments(video("raw/mouse3.avi", "z", 300), 10)
 

@@ -74,13 +74,13 @@ def apply_machine_options(args: argparse.Namespace) -> None:
         provider()  # Refuse an unavailable provider before any work.
 
 
-@as_command()
 def add_half(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--by", choices=["motion", "appearance"], help="use only this half of the features builtin"
     )
 
 
+@as_command()
 def load_given_model(args: argparse.Namespace, device: str | None) -> Encoder[Any]:
     """Load a command's model; warn of hardware options, such as --device, that don't apply."""
     from pipelines.cli.load_model import load_model

@@ -4,7 +4,7 @@ Flow and edge histograms are computed once on a fine grid, and resampled to a cr
 motion. So overlapping windows share their optical flow, although each has its own crop.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial, reduce
 from itertools import batched, product
 
@@ -26,7 +26,8 @@ _OFFSETS = ((CORNERS - CORNERS[:, None]) @ (9, 3, 1)).ravel()
 BY_OFFSET = np.stack([unit(offset == _OFFSETS) for offset in range(14)])
 GRID = (2, 4, 4)  # Time bins, rows and columns of the first-order histograms of the crop.
 NUM_FEATURES = 1376
-# The `_peak` up to which a video is still, and from which its motion has full weight.
+# The `_peak` or `_sustained_speed` up to which a video is still, and from which its motion has
+# full weight.
 STILL_PEAK, MOVING_PEAK, PEAK_FRAMES = 4.0, 10.0, 4
 
 
@@ -40,6 +41,8 @@ def motion_vector(motion: Iterable[FloatArray]) -> FloatArray:
     def measured() -> Iterator[FloatArray]:
         for steps in batched(motion, PEAK_FRAMES, strict=False):
             peaks.append(_peak(reduce(np.add, steps)) / PEAK_FRAMES)
+            if len(steps) == PEAK_FRAMES:
+                peaks.append(_sustained_speed(steps))
             yield from steps
 
     volume = _cropped(volume_of(measured(), NUM_TIMES))
@@ -59,6 +62,14 @@ def _peak(histograms: FloatArray) -> float:
     """
     sums = histograms.reshape(-1, NUM_DIRECTIONS) @ np.ones(NUM_DIRECTIONS, np.float32)
     return float(np.sqrt((sums[::2] * sums[1::2]).max()))
+
+
+def _sustained_speed(steps: Sequence[FloatArray]) -> float:
+    """Return the largest speed that a cell keeps in one direction throughout the steps.
+
+    The flow of noise changes direction from frame to frame; that of a faint subject does not.
+    """
+    return float(reduce(np.minimum, steps)[..., MOTION].max())
 
 
 def _cropped(volume: FloatArray) -> FloatArray:

@@ -56,7 +56,7 @@ def test_the_vector_fades_with_the_motion():
     motion = action(4, 4, 8)
 
     none, weak, slow, full = (
-        np.linalg.norm(motion_vector(motion * scale)) for scale in (0, 0.1, 0.25, 1)
+        np.linalg.norm(motion_vector(motion * scale)) for scale in (0, 0.1, 0.2, 1)
     )
 
     assert none == weak == 0 < slow < 0.9

@@ -346,8 +346,12 @@ def _search(args: argparse.Namespace) -> None:
     wants_table = args.out.suffix in (".csv", ".parquet")
     check_output(args.out, is_hit_table if wants_table else is_search_page)
     tables = [table for path in args.index for table in open_tables(path)]
-    encoder = _load_for_videos(args).for_table(tables[0].description)
-    encoder.description.check_half(args.by)
+    encoder = _load_for_videos(args)
+    # Among tables of two versions, it is the former one that must be refused.
+    if not any(encoder.description.is_comparable(table.description) for table in tables):
+        encoder = encoder.for_table(tables[0].description)
+    with as_command():
+        encoder.description.check_half(args.by)
     for table in tables:
         table.check_encoder(encoder.description)
     rankings = search(_results(encoder, args.videos), tables, args.num, args.by)

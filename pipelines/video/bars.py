@@ -19,6 +19,10 @@ BAR_LEVELS, MIN_BAR_SHARE, BAR_EDGE_PX = 6, 0.8, 3
 MAX_BLACK = 24
 NUM_FRAMES, FRAME_SIZE = 12, (240, 480)  # The frames in which `content_region` looks for bars.
 MAX_DECODED_SECONDS = 60.0  # Longer videos are sampled by seeking.
+# Beyond `RINGING_PX` from its edge, compression changes a bar by less than `MAX_CHANGE` levels.
+RINGING_PX, MAX_CHANGE = 9, 20
+# Opposite bars differ in width by at most this fraction of the frame.
+MAX_ASYMMETRY = 0.2
 
 
 def content_region(path: Path) -> Region | None:
@@ -31,9 +35,22 @@ def content_region(path: Path) -> Region | None:
                 return None
     if not frames:
         return None
-    spans = zip(inside_bars(frames), FRAME_SIZE, strict=True)
-    limits = [span.indices(size)[:2] for span, size in spans]
+    is_changing = np.ptp(frames, axis=0).max(axis=2) > MAX_CHANGE
+    rows, columns = inside_bars(frames)
+    limits = [_content_limits(rows, is_changing), _content_limits(columns, is_changing.T)]
     return np.array(limits) / np.array(FRAME_SIZE)[:, None]
+
+
+def _content_limits(rows: slice, is_changing: NDArray[np.bool_]) -> tuple[int, int]:
+    """Return the (start, end) of the rows between bars, or of all if the bars may be scenery.
+
+    A dark compartment or a plain wall looks like a bar, but is at one side, or something enters it.
+    """
+    height = len(is_changing)
+    start, end, _ = rows.indices(height)
+    bars = is_changing[: max(0, start - RINGING_PX)], is_changing[end + RINGING_PX :]
+    is_one_sided = abs(start - (height - end)) > MAX_ASYMMETRY * height
+    return (0, height) if is_one_sided or any(map(np.any, bars)) else (start, end)
 
 
 def _spread_frames(path: Path) -> Iterator[FrameArray]:

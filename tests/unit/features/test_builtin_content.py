@@ -102,6 +102,34 @@ def test_only_bars_that_last_are_cropped(tmp_path, monkeypatch, max_decoded_seco
     np.testing.assert_array_equal(bars.content_region(title), [[0, 1], [0, 1]])
 
 
+@pytest.mark.parametrize("level", [0, 235])
+def test_plain_margins_that_an_animal_enters_are_kept(tmp_path, level):
+    frames = with_bars(scene(step=(0, 0)), 0, 80, level)
+    for index, frame in enumerate(frames):
+        frame[50:60, 10 + 3 * index : 22 + 3 * index] = 100
+
+    region = bars.content_region(write(tmp_path / "a.mp4", frames))
+
+    np.testing.assert_array_equal(region, [[0, 1], [0, 1]])
+
+
+def test_a_dark_compartment_is_kept(tmp_path):
+    video = write(tmp_path / "a.mp4", with_bars(scene(), 0, 120)[:, :, 120:])
+
+    np.testing.assert_array_equal(bars.content_region(video), [[0, 1], [0, 1]])
+
+
+def test_a_faint_animal_in_a_dark_video_moves(builtin):
+    frames = np.full((FPS, 480, 640, 3), 20, np.uint8)
+    frames += np.repeat(texture(0, 480, 640)[None, ..., :1] // 100, 3, axis=3)
+    for index, frame in enumerate(frames):
+        cv2.ellipse(frame, (250 + 5 * index, 240), (40, 25), 0, 0, 360, (28, 28, 28), -1)
+
+    vector = builtin.embed(frames, fps=FPS)
+
+    assert np.linalg.norm(vector[slice(*builtin.description.halves["motion"])]) > 0.6
+
+
 @pytest.mark.parametrize("frames", [np.zeros((4, 48, 64, 3), np.uint8), scene(step=(0, 0))])
 def test_a_still_video_has_a_unit_vector_without_motion(builtin, frames):
     assert np.linalg.norm(builtin.embed(frames, fps=FPS)) == pytest.approx(1)
@@ -206,7 +234,7 @@ def test_a_table_of_the_first_version_is_searched_but_never_mixed(collection, tm
         "search query.mp4 --in new.parquet --in old.parquet",
         "embed query.mp4 -o old.parquet",
     ):
-        with pytest.raises(ConfigError, match="version"):
+        with pytest.raises(ConfigError, match=r"old\.parquet.*version"):
             run(command)
 
 
@@ -229,5 +257,5 @@ def test_evaluate_scores_a_half_beside_the_whole(tmp_path, monkeypatch):
 def test_only_builtin_has_halves(collection, folder):
     for command in (f"search {folder} query.mp4 --in new.parquet", f"evaluate {folder} videos"):
         run(f"embed {folder} videos -o new.parquet")
-        with pytest.raises(ConfigError, match="halves"):
+        with pytest.raises(ConfigError, match=r"--by.*halves"):
             run(f"{command} --by motion")

@@ -42,6 +42,9 @@ EXCEPTIONS = {
         for table in ("results/data/*/probed/*", "results/frames/*/skipped/*")
     ],
     "`data_digest` in the fine-tuned network": [("build_table", "results/*training/*/model.pt")],
+    "the predictions of the network that was written with it": [
+        ("build_table", "results/*/history.parquet")
+    ],
     "the manifests and hashes from which they are computed": [("build_table5_page", "results/*")],
 }
 

@@ -9,7 +9,7 @@ import msgspec
 import numpy as np
 
 from pipelines.io.arrays import FloatArray
-from pipelines.io.code_files import read_code
+from pipelines.io.code_files import imported_texts, read_code
 from pipelines.io.errors import ConfigError, option
 from pipelines.io.file_identity import digest_of
 
@@ -38,7 +38,7 @@ class Description:
         if reference is None:
             return self
         code = read_code(reference)
-        digest = digest_of(json.dumps([code.name, *code.files.values()]).encode())[:16]
+        digest = digest_of(json.dumps([code.name, *imported_texts(code)]).encode())[:16]
         return replace(self, settings={**(self.settings or {}), CODE: digest})
 
     def name_of_other(self, other: Description) -> str:

@@ -5,6 +5,7 @@ import os
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import cached_property, lru_cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -165,9 +166,8 @@ class FeatureTable:
         self.description = Description.of_stamp(self.stamp)
         self._folder, self._here = Path(self.stamp["folder"]), Path.cwd()
         self._is_from_here = self._folder == self._here
-        # If the whole project was copied, the original of this table is still in its old folder.
-        original = self._folder / relative(path, self._here)
-        self._is_copy = original.is_file() and not original.samefile(path)
+        # This may read a whole recording, whose rows fill many batches.
+        self._is_replaced = lru_cache(BATCH_SIZE)(is_replaced)
 
     def check_encoder(self, description: Description) -> None:
         """Raise a ConfigError unless an encoder's vectors are comparable with the table's."""
@@ -213,9 +213,24 @@ class FeatureTable:
             return video
         path = self._folder / video
         has_left = (self._is_copy and version.digest) or not path.exists()
-        if has_left and Path(video).exists() and not is_replaced(video, version):
+        if has_left and Path(video).exists() and not self._is_replaced(video, version):
             return video
         return slashed(path.relative_to(self._here) if path.is_relative_to(self._here) else path)
+
+    @cached_property
+    def _is_copy(self) -> bool:
+        """Whether the table was copied with its project: its original is still in the old folder.
+
+        A table that already lists videos in this folder is shared by both folders instead.
+        """
+        original = self._folder / relative(self.path, self._here)
+        if not original.is_file() or original.samefile(self.path):
+            return False
+        return not any(
+            Path(os.path.normpath(self._folder / video)).is_relative_to(self._here)
+            for batch in read_batches(self.path, ["video"])
+            for video in {*batch["video"].to_pylist()}
+        )
 
 
 def open_tables(path: Path) -> list[FeatureTable]:

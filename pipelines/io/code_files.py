@@ -144,6 +144,23 @@ def read_code(reference: str) -> Code:
     return code
 
 
+def imported_texts(code: Code) -> list[str]:
+    """Return the texts of the main file and of the modules that it imports, directly or not.
+
+    Unlike `code.files`, they don't depend on the path to the file, which decides whether the
+    `__init__.py` of its folders runs.
+    """
+    waiting = [(code.module, code.path)]
+    for module, file in waiting:
+        package = module if file.endswith("/__init__.py") else module.rpartition(".")[0]
+        for name in _imports(ast.parse(code.files[file]), package, with_package=False):
+            imported_file = code.locate(name, code.files.__contains__)
+            if imported_file and (name, imported_file) not in waiting:
+                waiting.append((name, imported_file))
+    texts = (code.files[file] for file in {file for _, file in waiting})
+    return sorted(filter(str.strip, texts))
+
+
 def _package_files(code: Code) -> list[str]:
     """Return the `__init__.py` files that Python runs before the main file of `code`."""
     inits = [f"{folder}/__init__.py" for folder in _parents(code.path)]
@@ -196,9 +213,9 @@ def _parsed(path: str) -> tuple[str, ast.Module]:
         raise ConfigError(f"{path} is not valid Python:\n{report}") from error
 
 
-def _imports(tree: ast.Module, package: str) -> Iterator[str]:
-    """Yield every name that a module may import, and all parent packages, including its own."""
-    names = [package]
+def _imports(tree: ast.Module, package: str, with_package: bool = True) -> Iterator[str]:
+    """Yield every name that a module may import, all parent packages, and optionally its own."""
+    names = [package] if with_package else []
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
             names += [alias.name for alias in node.names]

@@ -11,6 +11,7 @@ from base64 import b64encode
 from contextlib import suppress
 from itertools import count
 from pathlib import Path
+from unittest.mock import Mock
 
 import numpy as np
 import pandas as pd
@@ -24,7 +25,7 @@ from pipelines.features.encoder_description import Description
 from pipelines.features.search import search
 from pipelines.features.table_store import FeatureTable
 from pipelines.io.errors import ConfigError, PipelineError
-from pipelines.io.file_identity import sampled_digest, size_and_time
+from pipelines.io.file_identity import file_digest, sampled_digest, size_and_time
 from tests.unit.features.made_up_encoder import (
     MadeUpEncoder,
     embed,
@@ -179,6 +180,49 @@ def test_identical_videos_in_two_working_folders_both_get_rows(monkeypatch):
         embed("a.avi", f"../{TABLE}")
 
     assert len(pd.read_parquet(f"../{TABLE}")) == 2
+
+
+def test_a_table_of_two_folders_is_no_copy_of_its_namesake(monkeypatch):
+    shutil.copy("monday/a.avi", "tuesday")
+    for day in ("monday", "../tuesday"):
+        monkeypatch.chdir(day)
+        embed("a.avi", TABLE)
+    embed("a.avi", f"../monday/{TABLE}")
+    monkeypatch.chdir("../monday")
+
+    embed("b.avi", TABLE)
+
+    assert len(pd.read_parquet(TABLE)) == 3
+
+
+def test_a_copied_recording_is_not_read_for_each_batch(monkeypatch, tmp_path):
+    monkeypatch.setattr("pipelines.features.table_store.BATCH_SIZE", 1)
+    embed("tuesday", TABLE, 1)
+    monkeypatch.chdir(shutil.copytree(tmp_path, tmp_path.with_name(f"{tmp_path.name}_copy")))
+    os.utime("tuesday/c.avi", (1, 1))  # As after `cp -r`.
+    counted_digest = Mock(wraps=file_digest)
+    monkeypatch.setattr("pipelines.video.video_versions.file_digest", counted_digest)
+
+    assert embed("tuesday", TABLE, 1) == []
+    assert counted_digest.call_count <= 2
+
+
+@pytest.mark.parametrize("statement", ["import layers", "from . import layers"])
+@pytest.mark.parametrize("init", ["", "from . import losses"])
+def test_a_backbones_hash_depends_on_its_code_and_not_on_its_path(statement, init, tmp_path):
+    Path("nets").mkdir()
+    for name, text in {"__init__": init, "net": statement, "layers": "", "losses": "x = 1"}.items():
+        Path(f"nets/{name}.py").write_text(text)
+
+    def digests():
+        references = "nets/net.py:build", f"{tmp_path}/nets/net.py:build"
+        return {Description("", "").with_code(reference).code_digest for reference in references}
+
+    before = digests()
+    Path("nets/layers.py").write_text("width = 8")
+
+    assert len(before) == len(digests()) == 1
+    assert digests() != before
 
 
 @pytest.mark.parametrize("name", ["note", "predicted"])

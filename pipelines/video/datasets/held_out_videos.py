@@ -88,8 +88,11 @@ def _namesakes(
     segments = defaultdict(list)
     by_name = {name(clip): clip for clip in clips if counts[name(clip)] == 1}
     # A numbered name that different videos have, such as each day's fly1.mp4, is a counter too.
-    versions = Counter(stem for stem, _ in {(name(video), video.checksum) for video in videos})
-    counters = {stem for stem, count in versions.items() if count > 1 and NUMBERED.search(stem)}
+    # The clip itself doesn't count, and two videos may be its original and a conversion of that.
+    files = {(name(video), video.checksum) for video in videos}
+    files -= {(name(clip), clip.checksum) for clip in clips}
+    versions = Counter(stem for stem, _ in files)
+    counters = {stem for stem, count in versions.items() if count > 2 and NUMBERED.search(stem)}
     for video in videos:
         stem = name(video)
         if stem in by_name and stem not in counters and not GENERIC_NAME.fullmatch(stem):

@@ -105,12 +105,19 @@ def test_the_original_of_a_cropped_clip_leaks_by_its_name(name, num_frames, trai
 
 @pytest.mark.parametrize(
     ("name", "checksums", "leaks"),
-    [("fly1", "yz", False), ("fly1", "yy", True), ("mouse3_groom", "yz", True)],
+    [
+        ("fly1", "wyz", False),
+        ("fly1", "yyy", True),
+        ("fly1", "xyz", True),  # the cropped clip itself, its original and a conversion of that
+        ("mouse3_groom", "wyz", True),
+    ],
 )
 def test_a_numbered_name_that_recurs_among_the_videos_is_a_counter(name, checksums, leaks):
     videos = [video(f"day{n}/{name}.avi", checksum) for n, checksum in enumerate(checksums)]
 
-    assert bool(leaking_by_name(videos, [video(f"a/{name}.mp4", "x", role="test")])) == leaks
+    leaking = leaking_by_name(videos, [video(f"a/{name}.mp4", "x", role="test")])
+
+    assert len(leaking) == (len(videos) if leaks else 0)
 
 
 def test_all_segments_of_a_cropped_clips_original_leak():

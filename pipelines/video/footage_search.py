@@ -201,8 +201,7 @@ class _Search:
             return video.encoding() != clip.encoding()
         # A mirrored copy has no ties among its fellow trials, yet resembles each of them mirrored.
         is_tied = match.is_tied or (self._only_copies and video.is_mirrored)
-        # Among copies, one trial with a hidden animal would join all in which it rests at a wall.
-        if verdict == Verdict.NEARLY_SAME or (verdict == Verdict.WITH_LOGO and self._only_copies):
+        if verdict == Verdict.NEARLY_SAME:
             return not is_tied
         if verdict == Verdict.ALTERED:
             return not is_tied and has_complex_motion(clip.thumbnails)

@@ -36,8 +36,7 @@ MIN_CORRELATION = 0.9
 
 
 class Verdict(Enum):
-    SAME = auto()
-    WITH_LOGO = auto()  # One has a logo near the border, or an animal that rests there.
+    SAME = auto()  # A logo may have been added near the border.
     MOTIONLESS = auto()  # The frames are the same, but nothing moves in them.
     NEARLY_SAME = auto()  # The frames differ only briefly, or by a fixed pattern like a watermark.
     ALTERED = auto()  # The motion differs in a way that an overlay or resampling could explain.
@@ -140,7 +139,7 @@ def _judge(ours: Floats, theirs: Floats) -> Verdict:
     logo = _dilated(np.any(additions, axis=0).astype(np.float32), 2 * NEARBY_PX + 1) > 0
     logo[:, *(slice(side // 4, -side // 4) for side in logo.shape[1:])] = False
     is_explained = _share_of_frames(differs & ~logo) < FEW_FRAMES and not has_gross_error
-    return Verdict.WITH_LOGO if has_overlay and is_explained else Verdict.NEARLY_SAME
+    return Verdict.SAME if has_overlay and is_explained else Verdict.NEARLY_SAME
 
 
 def _share_of_frames(mask: NDArray[np.bool]) -> float:

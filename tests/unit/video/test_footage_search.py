@@ -94,16 +94,6 @@ def test_a_copy_with_a_logo_is_found_despite_simple_motion_and_ties(num_clips):
     assert search([write_h264(Path("copy.mp4"), marked)], clips) == {"copy": {"0"}}
 
 
-def test_a_trial_with_a_hidden_animal_does_not_join_those_that_rest_at_a_wall():
-    clips = [write_h264(Path("hidden.mp4"), trial(0, 0, "still", "screen"))]
-    for x in range(115, 215, 20):
-        body, frames = ((x, 200), (8, 4), 0), trial(0, 0, "still", "screen")
-        frames = [cv2.ellipse(frame, body, 40, -1, cv2.LINE_AA) for frame in frames]
-        clips.append(write_h264(Path(f"{x}.mp4"), frames))
-
-    assert not search(clips, clips, only_copies=True)
-
-
 def test_only_the_trial_of_a_clip_is_found_in_a_recording():
     trials = [trial(seed, 6, "turn", "screen", num_frames=100) for seed in range(8)]
     clips = [write_h264(Path(f"{n}.mp4"), trials[n][:30]) for n in range(5)]

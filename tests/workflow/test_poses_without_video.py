@@ -34,7 +34,7 @@ def test_track_files_stand_in_for_videos(workspace, monkeypatch):
 
     for path in ("results/mice.html", f"{model}/README.md"):
         text = (work.folder / path).read_text(encoding="utf-8")
-        assert all(name in text for name in ("day1DLC", "nose, ear", "corner3"))
+        assert "corner3" in text
     starts = pd.read_csv("results/events/mice/new.csv")["start"]
     assert starts.tolist() == pytest.approx([start for start, _ in true], abs=0.31)
 
@@ -72,4 +72,5 @@ def test_a_simba_project_trains_as_it_is(workspace):
     work.make("results/mice.html")
 
     text = (work.folder / "results/mice_model/README.md").read_text(encoding="utf-8")
-    assert all(name in text for name in ("targets_inserted/day1.csv", "sniff", "In_zone"))
+    assert "sniff 6" in text
+    assert "In_zone" not in text

@@ -120,7 +120,7 @@ def _judge(ours: Floats, theirs: Floats) -> Verdict:
     moves = np.multiply(*changes).max() > MIN_ERROR**2
     has_gross_error = motion_errors.max() > GROSS_ERROR
     if _share_of_frames(differs) < FEW_FRAMES:
-        if has_gross_error:
+        if has_gross_error or _has_other_background(ours, theirs):
             return Verdict.NEARLY_SAME if moves else Verdict.ALTERED
         return Verdict.SAME if moves else Verdict.MOTIONLESS
     additions = [
@@ -140,6 +140,13 @@ def _judge(ours: Floats, theirs: Floats) -> Verdict:
     logo[:, *(slice(side // 4, -side // 4) for side in logo.shape[1:])] = False
     is_explained = _share_of_frames(differs & ~logo) < FEW_FRAMES and not has_gross_error
     return Verdict.SAME if has_overlay and is_explained else Verdict.NEARLY_SAME
+
+
+def _has_other_background(ours: Floats, theirs: Floats) -> bool:
+    """Return whether the mean frames have different textures, whose errors would pass for noise."""
+    means = ours.mean(axis=0), theirs.mean(axis=0)
+    texture = max(float(np.median(abs(mean))) for mean in means)
+    return float(np.median(abs(means[0] - means[1]))) > max(texture, MIN_ERROR) / 2
 
 
 def _share_of_frames(mask: NDArray[np.bool]) -> float:

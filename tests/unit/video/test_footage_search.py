@@ -17,6 +17,7 @@ from tests.footage import (
     write_copy,
     write_h264,
 )
+from tests.systems.test_own_videos import write_video
 
 pytestmark = pytest.mark.slow
 
@@ -120,3 +121,12 @@ def test_a_copy_with_a_caption_is_found():
     shown = search([write(Path("copy.avi"), captioned)], [write(Path("clip.avi"), frames)])
 
     assert shown == {"copy": {"clip"}}
+
+
+def test_one_motion_on_different_textures_is_no_copy():
+    clips = [Path(f"{seed}.avi") for seed in range(4)]
+    for seed, clip in enumerate(clips):
+        write_video(clip, 1, seed=seed)
+    copy = write_copy(Path("copy.mp4"), clips[2], "halved")
+
+    assert search([copy, *clips], clips, only_copies=True) == {"copy": {"2"}}

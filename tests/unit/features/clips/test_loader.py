@@ -121,6 +121,8 @@ def test_a_worker_that_dies_while_it_passes_a_buffer_is_explained(monkeypatch):
         os._exit(1)
 
     monkeypatch.setattr(loader, "POLL_SECONDS", 30)
+    # PyTorch installs its handler once, and a job that an earlier test ran may have removed it.
+    monkeypatch.setattr("torch.utils.data._utils.signal_handling._SIGCHLD_handler_set", False)
     monkeypatch.setattr("multiprocessing.reduction.send_handle", die)
     monkeypatch.setattr("pipelines.io.dead_workers.stop_workers", lambda: True)
 

@@ -66,7 +66,7 @@ class Estimate(NamedTuple):
 
         >>> four_recordings = estimate_share([20, 19, 17, 12], [20, 20, 20, 20], num_trials=80)
         >>> [round(bound) for bound in four_recordings.score_interval()]
-        [46, 97]
+        [37, 98]
         """
         if not self.num_trials:
             return self.gain_interval()

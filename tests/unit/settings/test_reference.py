@@ -18,6 +18,7 @@ ENTRIES = {
     "datasets": ("mine", {"root": "clips"}),
     "protocols": ("mine", {"evaluation": {}}),
     "views": ("mine", {"dataset": "demo"}),
+    "features": ("mine", {}),
     "sweeps": ("mine", {"target": "demo", "grids": {}}),
 }
 # A shipped recipe of each objective, unless it has the objective's name.

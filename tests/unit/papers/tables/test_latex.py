@@ -41,8 +41,8 @@ def test_a_test_video_that_was_trained_on_is_named(typeset):
 def test_every_layout_has_the_same_gain_and_escapes_its_texts(typeset):
     source = typeset.read_text("utf-8")
 
-    # One of three videos is lost: the standard error is 33.3, and t(2) is 4.303.
-    assert "$-$33.3 [$-$176.8, 110.1]" in source
+    # One of three videos is lost. The variance is their 2/27 plus one video's 1/9; t(2) is 4.303.
+    assert "$-$33.3 [$-$218.5, 151.8]" in source
     assert r"\input" not in source
     assert {character for character in source if not character.isascii()} == {"ü"}
     assert source.count(r"5 \% \& \$x\_1") == 3

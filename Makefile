@@ -47,7 +47,7 @@ IS_CURRENT := [ -x $(BIN)/python ] && [ -d .venv/lib/python$(PYTHON_VERSION) ]
 # where pyenv would refuse to start a Python that differs from .python-version.
 CREATE_VENV := tools=$$(mktemp -d) && trap 'rm -rf "$$tools"' EXIT && \
 	(cd "$$tools" && python3 -m venv . && bin/python -m pip install --quiet $(PINNED_UV)) && \
-	"$$tools/bin/uv" venv --quiet --clear --python $(PYTHON_VERSION) .venv
+	"$$tools/bin/uv" venv --quiet --clear --seed --python $(PYTHON_VERSION) .venv
 
 # An interrupted setup leaves .installing behind, so the next one starts from scratch, unless that
 # would lose such a build.

@@ -215,7 +215,7 @@ def test_the_tutorial_on_recordings_runs_in_a_browser_on_the_small_installation(
                     page.press("ArrowDown", "Enter", "Delete", "Shift+W", "Shift+W")
                 tab.goto("about:blank")
         sections = {
-            "results/recordings": "#change",
+            "results/recordings": "#totals",
             "agreement": "#totals",
             "budget": "#validation",
         }

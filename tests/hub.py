@@ -31,6 +31,8 @@ def use_small_encoder() -> None:
     home = Path(os.environ.get("HF_HOME", "~/.cache/huggingface")).expanduser()
     os.environ.setdefault("USER_HF_HUB_CACHE", os.environ.get("HF_HUB_CACHE", str(home / "hub")))
     os.environ |= {"HF_HUB_CACHE": str(cache), "HF_HUB_OFFLINE": "1"}
+    # Some machines set a timeout so large that connecting to the tests' mock hub overflows.
+    os.environ.pop("HF_HUB_ETAG_TIMEOUT", None)
 
 
 def random_weights(num_blocks: int = 1, size: int = SIZE) -> dict[str, np.ndarray]:

@@ -44,9 +44,13 @@ class EditorPage:
 
     def settle(self):
         """Wait until all changes are saved or one has failed, and the result is drawn."""
-        self.ask("editor.commands.then(() => editor.saver.done).then(() => isIdle = true), 0")
-        self.wait_for("window.isIdle || editor.saver.isBlocked")
-        self.ask("new Promise(requestAnimationFrame).then(() => isIdle = false)")
+        # Each call has its own flag: that of a failed save is set later, when the save succeeds.
+        self.ask(
+            "() => { const wait = window.lastWait = {};"
+            "editor.commands.then(() => editor.saver.done).then(() => wait.isOver = true); }"
+        )
+        self.wait_for("lastWait.isOver || editor.saver.isBlocked")
+        self.ask("new Promise(requestAnimationFrame)")
         assert not self._errors
 
     def wait_for(self, condition):

@@ -24,6 +24,7 @@ ROOT_PAGES = {
 }
 # The path of a Markdown link or image, without its anchor. URLs do not match.
 LINK = re.compile(r"(?<=\]\()[^():#\s]+(?=[#)])")
+KEY_CELL = re.compile(r"<td><code>[\w.]+</code></td>")
 
 
 def site_path(path: Path) -> str:
@@ -55,3 +56,8 @@ def on_page_markdown(markdown: str, page: Page, config: MkDocsConfig, files: Fil
         return posixpath.relpath(site_path(path), posixpath.dirname(page.file.src_uri) or ".")
 
     return LINK.sub(rewrite, markdown)
+
+
+def on_page_content(html: str, **_: object) -> str:
+    """Let a long key in a table wrap at its dots. tables.css keeps its words whole."""
+    return KEY_CELL.sub(lambda cell: cell[0].replace(".", ".<wbr>"), html)

@@ -42,7 +42,7 @@ stage inherits the top-level `clips` and `validation`, and lists only the keys t
 
 A preset inherits from its `base`, by default `paper`, which inherits the defaults below. These are
 the papers' values. Where a paper gives no value, the description names the source. A key that
-occurs in several sections is described once, and listed again only if its default differs.
+occurs in several sections is listed again only if its default differs.
 
 A preset can name an evaluation protocol from `workflow/protocols.yaml` or
 [`protocols`](#protocols), such as `protocol: last_layer`. The other keys of the same file override
@@ -127,7 +127,7 @@ def main(args: argparse.Namespace) -> None:
 
 
 class Reference:
-    """The Markdown reference. Each key is described once; repeats show only a changed default."""
+    """The Markdown reference. A key of several sections is repeated only for a changed default."""
 
     def __init__(self) -> None:
         # The default last printed for each (description, key).
@@ -180,8 +180,9 @@ class Reference:
                 section = default if isinstance(default, msgspec.Struct) else None
                 inner = list(self._rows(kinds[0], section, f"{key}."))
                 text = f"{introduction(kinds[0])} {text}".strip()
-            if inner or has_new_default or not is_repeat:
-                yield (key, _as_yaml(default), "" if is_repeat else _with_choices(text, field.type))
+            # A repeated or undescribed section needs no row besides those of its keys.
+            if (text and not is_repeat) if inner else (has_new_default or not is_repeat):
+                yield (key, _as_yaml(default), _with_choices(text, field.type))
             yield from inner
 
 

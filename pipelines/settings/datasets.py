@@ -48,10 +48,10 @@ class DemoConfig(Config):
     num_train_per_class: Number = 8  # Labelled training videos of each class.
     num_test_per_class: Number = 25  # Test videos of each class.
     num_unlabelled: Number = 600  # Videos without labels.
-    num_frames: Annotated[int, Meta(ge=2)] = 50
-    height: EvenPx = 120
-    width: EvenPx = 160
-    fps: Annotated[float, Meta(gt=0)] = 25.0
+    num_frames: Annotated[int, Meta(ge=2)] = 50  # Frames per video.
+    height: EvenPx = 120  # Frame height in pixels.
+    width: EvenPx = 160  # Frame width in pixels.
+    fps: Annotated[float, Meta(gt=0)] = 25.0  # Frames per second.
     seed: Number = 0  # Random seed of the videos.
     difficulty: Difficulty = Difficulty()
     # Fraction of videos whose sprite has the shape, texture and hue typical of its class. At 0,
@@ -65,10 +65,10 @@ class ActionDemoConfig(Config):
     num_train: Count = 24  # Training videos.
     num_test: Count = 12  # Test videos.
     num_seconds: Annotated[int, Meta(ge=2)] = 6  # Video length in seconds.
-    fps: Annotated[int, Meta(ge=2)] = 12
-    height: EvenPx = 80
-    width: Annotated[int, Meta(ge=32, multiple_of=2)] = 128
-    seed: Number = 0
+    fps: Annotated[int, Meta(ge=2)] = 12  # Frames per second.
+    height: EvenPx = 80  # Frame height in pixels.
+    width: Annotated[int, Meta(ge=32, multiple_of=2)] = 128  # Frame width in pixels.
+    seed: Number = 0  # Random seed of the scenes.
 
 
 class DatasetOptions(Config, kw_only=True):

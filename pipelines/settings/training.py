@@ -103,7 +103,7 @@ class OptimizerConfig(Config):
     """The optimiser."""
 
     name: Literal["sgd", "adam", "adamw"] = "sgd"
-    learning_rate: Positive = 0.001
+    learning_rate: Positive = 0.001  # The learning rate after the warm-up, before any decay.
     momentum: BelowOne = 0.9  # Momentum, for sgd only.
     # An L2 penalty for sgd and adam; decoupled weight decay for adamw.
     weight_decay: NotNegative = 0.0005
@@ -148,7 +148,7 @@ class ScheduleConfig(Config):
 
     # The unit of length, drops, warmup and validate_every.
     unit: Literal["epochs", "steps"] = "epochs"
-    length: Count = 120
+    length: Count = 120  # Length of the training, in epochs or steps according to `unit`.
     # `step` lowers the rate at `drops`, `cosine` anneals it to zero, and `plateau` lowers it when
     # the validation score stops improving.
     decay: Literal["step", "cosine", "plateau"] = "step"
@@ -159,7 +159,7 @@ class ScheduleConfig(Config):
     # Length of the warm-up, which may be a fraction of an epoch. If you set only `length` and the
     # inherited warm-up does not fit, it is shortened in proportion.
     warmup: Annotated[int, Meta(ge=0)] | NotNegative = 0
-    validate_every: Count = 1
+    validate_every: Count = 1  # Epochs or steps between validations.
     # Initial fraction of the learning rate in the warm-up; null means 1 / (steps + 1).
     warmup_start: Share | None = None
     # Validations without improvement before a `plateau` drop. Video LA's official code uses 5.

@@ -66,3 +66,9 @@ def documented() -> dict[str, Section]:
 @pytest.mark.parametrize(("heading", "config"), documented().items())
 def test_documented_keys_can_be_set_to_their_defaults(heading, config):
     read_settings(merged({"targets": {}, "datasets": {}}, config), ROOT / "workflow")
+
+
+def test_every_key_has_a_meaning():
+    page = (ROOT / "docs/settings.md").read_text()
+
+    assert re.findall(r"^\| `(.+?)` \|.*\| +\|$", page, re.MULTILINE) == []

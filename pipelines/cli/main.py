@@ -259,7 +259,22 @@ def main(args: argparse.Namespace) -> None:
     if "shown" in args and not args.every:
         with as_command():
             warn_of_unused("without --every", shown=args.shown)
-    args.command(args)
+    _run_asking(args)
+
+
+def _run_asking(args: argparse.Namespace) -> None:
+    """Run a command; in a terminal, ask a study's open questions and start again."""
+    from pipelines.labs.studies.study_file import OpenQuestionsError
+
+    while True:
+        try:
+            args.command(argparse.Namespace(**vars(args)))
+        except OpenQuestionsError as error:
+            if not (os.isatty(0) and os.isatty(1)):
+                raise
+            error.prompt()
+        else:
+            return
 
 
 def _check_order(args: argparse.Namespace) -> None:

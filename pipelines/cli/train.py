@@ -220,6 +220,7 @@ def write_settings(
     import yaml
 
     from pipelines.io.user_cache import ensure_cache
+    from pipelines.labs.studies.study_file import is_study_file
     from pipelines.runner.installation import check_commands
     from pipelines.runner.offline import check_encoder, check_student
 
@@ -228,7 +229,8 @@ def write_settings(
     built_in = yaml.safe_load((project_folder() / "workflow/datasets.yaml").read_bytes())
     # Windows reserves names such as "con". Avoid them, unless the project already exists.
     is_device = is_reserved(name) and not Path(f"{name}.yaml").is_file()
-    if is_device or any(name in section for section in built_in.values()):
+    is_taken = name == "study" and is_study_file(Path(f"{name}.yaml"))
+    if is_device or is_taken or any(name in section for section in built_in.values()):
         name = f"my_{name}"
     path = Path(f"{name}.yaml")
     settings = _read_settings(path, name, clips) or _initial_settings(name, format_root(clips))

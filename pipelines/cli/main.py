@@ -52,7 +52,7 @@ from pipelines.cli.arguments import (
     table_or_folder,
 )
 from pipelines.features.encoder_names import is_model_folder, network_without_test, only_embeds
-from pipelines.io.atomic import explained_full_disk, write_bytes
+from pipelines.io.atomic import check_writable, explained_full_disk, write_bytes
 from pipelines.io.errors import ConfigError, PipelineError, as_command, plural, warn_of_unused
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import code_version
@@ -306,6 +306,7 @@ def _predict(args: argparse.Namespace) -> None:
     from pipelines.video.unfinished import Unfinished
 
     check_output(args.out, is_class_table)
+    check_writable(args.out)
     with Unfinished(args.out, Prediction) as unfinished:
         model = _load_for_videos(args)
         predictions = _results(model, args.videos, args.every, args.shown, unfinished=unfinished)

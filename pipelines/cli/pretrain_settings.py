@@ -11,7 +11,7 @@ from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.extract_settings import dataset_name
 from pipelines.cli.pretrain_schedules import trainings_of
 from pipelines.cli.train import configured_folders, format_root, read_dataset_options
-from pipelines.io.atomic import write_bytes
+from pipelines.io.atomic import rewrite_file
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.runner.offline import read_quietly
@@ -134,8 +134,8 @@ class SettingsFile(settings_file.SettingsFile):
         except PipelineError, SystemExit:
             if former is None:
                 new_file(self.name, self.values["datasets"][self.name]).save()
-            else:
-                write_bytes(self.path, former)
+            elif self.path.read_bytes() != former:
+                rewrite_file(self.path, former)
             raise
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import ClassVar, Self
 
-from pipelines.io.atomic import write_text
+from pipelines.io.atomic import rewrite_file, write_text
 from pipelines.io.backups import back_up_file
 from pipelines.io.upgrade.settings import FORMAT
 from pipelines.settings.sections import Section, merged
@@ -63,7 +63,7 @@ class SettingsFile:
             former = self.path.read_bytes().splitlines() if self.path.exists() else []
             if any(b"#" in line for line in {*former} - {*text.encode().splitlines()}):
                 back_up_file(self.path, f"Writing {self.path} without your comments")
-            write_text(self.path, text)
+            rewrite_file(self.path, text.encode())
 
     def save_for_one_run(self) -> Path:
         """Write the values to a scratch file instead of NAME.yaml, for one run; return its path."""

@@ -15,7 +15,7 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.io.atomic import decoded, encoding_of, write_bytes
+from pipelines.io.atomic import decoded, encoding_of, rewrite_file
 from pipelines.io.errors import DatasetError, did_you_mean
 from pipelines.io.file_identity import digest_of
 
@@ -292,7 +292,7 @@ def _have_columns(lines: Sequence[str], needed: Sequence[str], names: Names) -> 
 def write_csv_rows(
     path: Path, columns: Sequence[str], rows: Iterable[Mapping[str, str]], form: Form | None = None
 ) -> None:
-    write_bytes(path, csv_bytes(columns, rows, form))
+    rewrite_file(path, csv_bytes(columns, rows, form))
 
 
 def csv_bytes(

@@ -10,7 +10,15 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
-from pipelines.io.atomic import atomic_path, check_closed, rename, sibling
+from pipelines.io.atomic import (
+    atomic_path,
+    check_closed,
+    check_writable,
+    link_target,
+    rename,
+    rewritten_path,
+    sibling,
+)
 from pipelines.io.errors import ConfigError, PipelineError, raise_machine_error
 from pipelines.io.file_identity import digest_of, file_digest
 
@@ -82,7 +90,7 @@ def check_replaceable(path: Path, signature: bytes) -> None:
 
     A file without a stored checksum, such as a copy, is accepted if it has the `signature`.
     """
-    check_closed(path)
+    check_writable(path)
     if origin_of(path) is not None:
         # The file is an unedited output, so accept a first line that merely starts with
         # `signature`.
@@ -106,11 +114,10 @@ def write_files(
     """
     with ExitStack() as renames:
         for path, content in reversed([*contents.items()]):
-            check_closed(path)
             record = {"sha256": digest_of(content), "origin": (origins or {}).get(path, {})}
-            renames.enter_context(atomic_path(path)).write_bytes(content)
+            renames.enter_context(rewritten_path(path)).write_bytes(content)
             renames.enter_context(atomic_path(_record_path(path))).write_bytes(
                 json.dumps(record).encode()
             )
         for path in reversed([*contents]):
-            path.unlink(missing_ok=True)
+            link_target(path).unlink(missing_ok=True)

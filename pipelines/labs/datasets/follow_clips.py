@@ -10,7 +10,7 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.io.atomic import check_unedited, write_bytes
+from pipelines.io.atomic import check_unedited, is_writable, rewrite_file, write_bytes
 from pipelines.io.csv_rows import Form, composed, csv_bytes
 from pipelines.io.errors import ConfigError, DatasetError, listed
 from pipelines.io.file_identity import digest_of
@@ -384,7 +384,7 @@ class FollowedTable:
             old = ([row.values[name] for name in names] for row in stored.rows)
             return [*old] != [[line.get(name, "") for name in names] for line in lines]
 
-        is_read_only = stored and not os.access(path.parent, os.W_OK)
+        is_read_only = stored and not (is_writable(path) and os.access(path.parent, os.W_OK))
         if (copy or is_read_only) and not differs(ignored=CHECKSUM):
             if copy:
                 copy.unlink(missing_ok=True)
@@ -403,7 +403,7 @@ class FollowedTable:
             interim = msgspec.json.decode(self._stored_record, type=Record)
             interim.pending = digest_of(content), record
             write_record(record_path(path), interim)
-            write_bytes(path, content)
+            rewrite_file(path, content)
         write_record(record_path(path), record)
         index_path(self.root, path).unlink(missing_ok=True)
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from pathlib import Path
 
-from pipelines.io.atomic import check_closed, sibling, write_bytes
+from pipelines.io.atomic import check_writable, sibling, write_bytes
 from pipelines.io.csv_rows import csv_bytes
 from pipelines.io.errors import PipelineError, option
 from pipelines.io.file_identity import digest_of
@@ -57,7 +57,7 @@ def origins_of(paths: Mapping[str, Path], search: str) -> dict[Path, dict[str, S
 def check_free(paths: Mapping[str, Path], search: str) -> None:
     """Refuse to overwrite an event file, except unedited output of this model and settings."""
     for path, new in origins_of(paths, search).items():
-        check_closed(path)
+        check_writable(path)
         if not path.exists():
             continue
         old = origin_of(path)

@@ -17,7 +17,7 @@ from pipelines.features.table_store import (
     with_texts,
     write_batches,
 )
-from pipelines.io.atomic import atomic_path
+from pipelines.io.atomic import rewritten_path
 from pipelines.io.backups import back_up_file
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.csv_rows import as_cell, beginning_of, has_columns, write_csv_rows
@@ -126,7 +126,7 @@ def write_class_table(path: Path, table: pd.DataFrame) -> None:
 
     An existing file with other content may hold manual corrections, so it is backed up.
     """
-    with atomic_path(path) as partial:
+    with rewritten_path(path) as partial:
         if path.suffix == ".csv":
             columns = [as_cell(str(name)) for name in table]
             texts = table.assign(video=table["video"].map(path_cell)).astype(str)

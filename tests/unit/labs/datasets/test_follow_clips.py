@@ -434,8 +434,8 @@ def test_a_killed_run_moves_no_row_twice(edited, monkeypatch, num_writes):
         path.write_bytes(content)
 
     with monkeypatch.context() as patch:
-        for module in (follow_clips.__name__, clip_record.__name__):
-            patch.setattr(f"{module}.write_bytes", write)
+        patch.setattr(follow_clips, "rewrite_file", write)
+        patch.setattr(clip_record, "write_bytes", write)
         with pytest.raises(KeyboardInterrupt):
             update()
     update()

@@ -36,7 +36,7 @@ from pipelines.labs.events.event_exports import (
     origins_of,
 )
 from pipelines.labs.events.find_events import (
-    PART_SECONDS,
+    REJECTED,
     Searcher,
     WindowClassifier,
     collect_events,
@@ -56,6 +56,9 @@ from pipelines.labs.tracks.track_files import find_track_files
 from pipelines.labs.web_pages.build_new_recordings_page import detections_report
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS
 from pipelines.video.unfinished import Unfinished
+
+# For detection with a clip classifier: the window step, and the minimum probability of an event.
+PART_SECONDS, MIN_PROBABILITY = 0.5, 0.7
 
 log = logging.getLogger(__name__)
 
@@ -208,12 +211,18 @@ def _searcher(
             f"{listed(model.classes)} applies at all times, say so with {option('exhaustive')}. "
             f"Otherwise add clips of the class {NOTHING}, or train on annotated recordings"
         )
-    return partial(_classified_windows, model)
+    return partial(_classified_windows, model, exhaustive)
 
 
-def _classified_windows(model: Model, video: str) -> Iterator[DetectedEvent]:
+def _classified_windows(model: Model, exhaustive: bool, video: str) -> Iterator[DetectedEvent]:
     for part in map(usable, model.results([video], PART_SECONDS)):
-        yield DetectedEvent(part.start or 0.0, part.end or 0.0, part.predicted, part.probability)
+        label, is_confident = part.predicted, part.probability >= MIN_PROBABILITY
+        # A confident event counts even if it is rejected, as a window with half of one often is.
+        if part.is_unfamiliar and (not is_confident or label.casefold() in BACKGROUND):
+            label = REJECTED
+        elif not (is_confident or exhaustive):
+            label = NOTHING
+        yield DetectedEvent(part.start or 0.0, part.end or 0.0, label, part.probability)
 
 
 def _check_outputs(out: Path, paths: dict[str, Path], search: str) -> None:

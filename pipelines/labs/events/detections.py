@@ -48,7 +48,8 @@ class Searched(NamedTuple):
     gaps: tuple[Span, ...] = ()  # Intervals in which the video has no frames.
     on_timeline: tuple[str, ...] = ()  # Warnings about pauses and timestamp jumps.
     misses: tuple[DetectedEvent, ...] = ()  # Possible false negatives, see `likely_misses`.
-    absent: Mapping[str, Sequence[Span]] = {}  # When the tracker had lost each animal.
+    # When the tracker had lost each animal, or a clip classifier rejected the video.
+    absent: Mapping[str, Sequence[Span]] = {}
 
     @property
     def unseen(self) -> dict[str, str]:

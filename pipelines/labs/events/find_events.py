@@ -5,7 +5,7 @@ import logging
 import sys
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from itertools import chain, pairwise
+from itertools import chain, pairwise, tee
 from pathlib import Path
 from statistics import fmean
 
@@ -18,7 +18,7 @@ from pipelines.io.progress import Progress
 from pipelines.io.system import interruptible
 from pipelines.io.threads import num_processors, on_a_core
 from pipelines.io.upgrade.reviews import DETECTIONS_MIGRATIONS
-from pipelines.labs.annotations.intervals import Span
+from pipelines.labs.annotations.intervals import Span, merged, seconds, without
 from pipelines.labs.annotations.search_record import SearchRecord
 from pipelines.labs.annotations.timed_events import NOTHING
 from pipelines.labs.classifiers.calibration import stated_percent
@@ -54,8 +54,8 @@ from pipelines.video.pause_setting import read_pause_setting
 from pipelines.video.unfinished import Unfinished
 from pipelines.video.video_versions import version_of
 
-# For detection with a clip classifier: the window step, and the minimum probability of an event.
-PART_SECONDS, MIN_PROBABILITY = 0.5, 0.7
+# The label of a window that a clip classifier rejects as out of distribution. It is not observed.
+REJECTED = ""
 
 log = logging.getLogger(__name__)
 
@@ -289,10 +289,23 @@ def _in_windows(
             path, is_shown = Path(video), _shows_progress(is_printing)
             timeline = read_timeline(path)
             with Progress(path.name, round(timeline.seconds), "seconds", is_shown=is_shown) as bar:
-                parts = joined_parts(classify(video), bar.reach)
-                events = (clipped(part, timeline.seconds) for part in parts)
+                parts, parts_again = tee(joined_parts(classify(video), bar.reach))
+                events = (clipped(p, timeline.seconds) for p in parts if p.label != REJECTED)
                 pieces = collect_events(video, cut_at_gaps(events, timeline.gaps), is_printing)
-            yield Searched(video, timeline.seconds, timeline.fps, pieces).remove_gaps(timeline)
+            searched = Searched(video, timeline.seconds, timeline.fps, pieces).remove_gaps(timeline)
+            rejected = [part[:2] for part in parts_again if part.label == REJECTED]
+            yield _remove_rejected(searched, rejected) if rejected else searched
+
+
+def _remove_rejected(searched: Searched, rejected: Sequence[Span]) -> Searched:
+    gaps = merged([*searched.gaps, *rejected])
+    if (observed := seconds(without([(0.0, searched.seconds)], gaps))) < 1 / searched.fps:
+        raise DatasetError("all of it is unlike the model's training clips; label some of its own")
+    remark = (
+        f"{searched.video}: only {observed:.1f} of {searched.seconds:.1f} s count as observed, "
+        "since the model rejects the rest as unlike its training clips"
+    )
+    return searched._replace(absent={"": rejected}, remarks=(remark,))
 
 
 @contextlib.contextmanager
@@ -330,18 +343,17 @@ def collect_events(
 def joined_parts(
     parts: Iterable[DetectedEvent], reached: Callable[[float], None] = lambda seconds: None
 ) -> Iterator[DetectedEvent]:
-    """Merge consecutive confident windows of the same class into events."""
+    """Merge consecutive windows of the same class into events."""
     last: DetectedEvent | None = None
     for part in parts:
         reached(part.end)
-        is_confident = part.probability >= MIN_PROBABILITY and part.label != NOTHING
-        if last and is_confident and last.label == part.label:
+        if last and last.label == part.label:
             share = (part.end - part.start) / (part.end - last.start)
             probability = (1 - share) * last.probability + share * part.probability
             last = DetectedEvent(last.start, part.end, last.label, probability)
             continue
         if last:
             yield last
-        last = part if is_confident else None
+        last = None if part.label == NOTHING else part
     if last:
         yield last

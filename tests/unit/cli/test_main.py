@@ -4,17 +4,18 @@ import subprocess
 import sys
 from pathlib import Path
 
+import numpy as np
 import pandas as pd
 import pyarrow.parquet as pq
 import pytest
 from msgspec.structs import replace
 
-from pipelines import find_events
+from pipelines import find_events, time_budget
 from pipelines.cli import main
 from pipelines.features.encoder import Unusable
-from pipelines.io.errors import ConfigError, UnreadableVideoError
+from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
 from pipelines.io.threads import num_processors
-from pipelines.labs.inference.model import Model
+from pipelines.labs.inference.model import Model, Prediction
 from tests.unit.labs.inference.conftest import CLASSES, build_parts
 
 
@@ -126,6 +127,36 @@ def test_a_classifier_finds_events_with_a_background_or_exhaustive_classes(motio
     config, arrays = build_parts()
     model = Model(replace(config, classes=("kick", "punch", "Background")), arrays, "cpu")
     assert not find_events(model, videos / "0.avi").attrs["skipped"]
+
+
+@pytest.mark.parametrize("name", ["events.csv", "events.boris", "events.eaf"])
+def test_time_that_a_classifier_rejects_is_not_observed(
+    folder, videos, tmp_path, monkeypatch, name
+):
+    def results(_, paths, every):
+        for index, (confidence, is_rejected) in enumerate(windows):
+            probabilities = {"kick": confidence, "punch": 1 - confidence}
+            times = {"start": index * every, "end": (index + 1) * every}
+            yield Prediction(
+                video=paths[0],
+                embedding=np.ones(1),
+                predicted="kick",
+                probabilities=probabilities,
+                is_unfamiliar=is_rejected,
+                **times,
+            )
+
+    monkeypatch.setattr(Model, "results", results)
+    windows = [(0.6, False), (0.9, True), (0.6, True), (0.6, True)]
+
+    find_events(folder, videos / "0.avi", tmp_path / name, exhaustive=True)
+
+    for budget in (pd.read_csv(tmp_path / "events_budget.csv"), time_budget(tmp_path / name)):
+        kicks = budget.query("label == 'kick' and bin == 0")
+        assert kicks[["observed", "percent"]].to_numpy().tolist() == [[1, 100]]
+    windows = [(0.6, True)] * 4
+    with pytest.raises(DatasetError, match="unlike"):
+        find_events(folder, videos / "0.avi", exhaustive=True)
 
 
 def test_a_query_that_was_replaced_since_the_index_is_read_again(motion, videos, tmp_path):

@@ -124,8 +124,8 @@ def test_a_corrected_frame_rate_is_noticed_beside_a_pause_setting(tmp_path):
     assert _states(videos, None) != states
 
 
-def test_confident_windows_of_one_class_are_one_event():
-    parts = [("a", 0.9), ("a", 0.8), ("b", 0.75), ("b", 0.5), ("b", 0.8), ("nothing", 0.9)]
+def test_consecutive_windows_of_one_class_are_one_event():
+    parts = [("a", 0.9), ("a", 0.8), ("b", 0.75), ("nothing", 0.5), ("b", 0.8), ("nothing", 0.9)]
     judged = (DetectedEvent(number, number + 1, *part) for number, part in enumerate(parts))
     found = [*joined_parts(judged)]
     assert [event[:3] for event in found] == [(0, 2, "a"), (2, 3, "b"), (4, 5, "b")]

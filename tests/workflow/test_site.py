@@ -45,6 +45,9 @@ def test_the_search_finds_every_setting_and_option(tmp_path):
         page.get_by_placeholder("Search").press_sequentially("--method")
         page.locator(".md-search-result__link[href*='commands.html']").first.wait_for()
         answers = dict(zip(pages, page.evaluate(SEARCH, [*pages]), strict=True))
+        page.reload()
+        page.get_by_placeholder("Search").press_sequentially("features without labels")
+        page.locator(".md-search-result__item").first.get_by_text("motion embed").first.wait_for()
         page.goto((tmp_path / "architecture.html").as_uri())
 
     assert {"weight_decay", "--method"} < pages.keys()

@@ -1,6 +1,6 @@
 """Ways to tell whether a file is still the same: by its content, or by its status.
 
-docs/architecture.md lists the method that each cache uses. Projects store the resulting digests and
+docs/architecture.md lists what each method is used for. Projects store the resulting digests and
 keys (all but `FileKey`), so changing how one is computed would rerun finished jobs.
 """
 

@@ -1,4 +1,4 @@
-"""The scripts in workflow/schedulers/ with stand-ins: the cells of docs/cluster.md's table."""
+"""The scripts in workflow/schedulers/ with stand-ins for each scheduler's commands."""
 
 import os
 import shutil

@@ -14,6 +14,7 @@ import pandas as pd
 
 from pipelines.features.encoder import Embedding
 from pipelines.features.reports.clips import encoded, rendered
+from pipelines.features.reports.short_paths import SharedPaths
 from pipelines.features.table_store import Batch, FeatureTable, as_text, vectors_of
 from pipelines.io.arrays import FloatArray
 from pipelines.io.csv_rows import beginning_of, has_columns
@@ -134,13 +135,14 @@ def is_search_page(path: Path) -> bool:
     return has_signature(path, f"<title>{TITLE}</title>".encode())
 
 
-def search_page(rankings: Iterable[Ranking]) -> str:
+def search_page(rankings: Sequence[Ranking]) -> str:
     """Render a self-contained report with animated previews of each query and its neighbours."""
     preview = cache(film_strip)  # Queries share neighbours.
+    paths = SharedPaths(match.video for query, hits in rankings for match in (query, *hits))
 
     def figure(video: Match, heading: str) -> tuple[str, str, str]:
         strip = preview(Path(video.video), PREVIEW_SIZE, video.start or 0.0, video.end or math.inf)
-        return encoded(strip), heading, video.caption
+        return encoded(strip), heading, video._replace(video=paths.name(video.video)).caption
 
     rows = [
         [figure(query, "query"), *(figure(hit, f"{hit.similarity:.3f}") for hit in hits)]

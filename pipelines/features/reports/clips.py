@@ -2,6 +2,7 @@
 
 import base64
 import math
+import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
@@ -13,8 +14,10 @@ import cv2
 import jinja2
 import msgspec
 import numpy as np
+from markupsafe import Markup, escape
 
 from pipelines.features.reports.motion_rows import draw_trails, flow_colours, flow_limit
+from pipelines.features.reports.short_paths import SharedPaths
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.provenance import written_by
 from pipelines.io.scores import score_text
@@ -109,6 +112,7 @@ class Clips:
             self.by_dataset[dataset.name] = videos
             self.videos |= {video.video_id: video for video in videos}
             self._roots |= {video.video_id: Path(dataset.root) for video in videos}
+        self._paths = SharedPaths(video.path for video in self.videos.values())
         first, *sources = self.by_dataset.values()
         labelled = {video.checksum for video in first if video.label}
         self.repeated = {v.video_id for videos in sources for v in videos if v.checksum in labelled}
@@ -119,8 +123,8 @@ class Clips:
         self.size = round(math.sqrt(FRAME_AREA / shape)), round(math.sqrt(FRAME_AREA * shape))
 
     def shown(self, video_id: str, **more: object) -> dict[str, object]:
-        video = self.videos[video_id]
-        return {"film": self._film(video_id), "name": _name(video), "label": video.label, **more}
+        video, film = self.videos[video_id], self._film(video_id)
+        return {"film": film, "name": self._name(video), "label": video.label, **more}
 
     def still(self, video_id: str) -> dict[str, str]:
         """Return a clip's name and its middle frame, which is "" if it can't be read."""
@@ -132,22 +136,20 @@ class Clips:
             reader.start_at(video.duration_seconds / 2)
             for frame in islice(reader, 1):
                 image = encode_strip([frame], self.size)
-        return {"name": _name(video), "image": encoded(image)}
+        return {"name": self._name(video), "image": encoded(image)}
 
     def motion(self, video_id: str) -> dict[str, object] | None:
         """Return a clip's previews of frames, flow and tracks; None if it can't be read."""
         video = self.videos[video_id]
         strips = motion_strips(self.path(video_id), self.size)
         films = {name: encoded(strip) for name, strip in strips.items()}
-        return {"name": _name(video), "label": video.label, **films} if films else None
+        return {"name": self._name(video), "label": video.label, **films} if films else None
 
     def path(self, video_id: str) -> Path:
         return self._roots[video_id] / self.videos[video_id].path
 
-
-def _name(video: ProbedVideo) -> str:
-    """Return a video's path without extension, relative to its dataset's folder if inside it."""
-    return Path(video.path).with_suffix("").as_posix()
+    def _name(self, video: ProbedVideo) -> str:
+        return Path(self._paths.name(video.path)).with_suffix("").as_posix()
 
 
 def run_again(config_files: Sequence[str], target: str, root: str, *pages: str) -> str:
@@ -170,6 +172,11 @@ def percent(value: float) -> str:
     return f"{score_text(value)}\u00a0%"
 
 
+def with_code(message: str) -> Markup:
+    """Escape a message, and set what is between backticks as code."""
+    return Markup(re.sub("`([^`]+)`", r"<code>\1</code>", escape(message)))
+
+
 def encoded(image: bytes) -> str:
     """Encode an image as base64 for a data: URL."""
     return base64.b64encode(image).decode()
@@ -186,5 +193,6 @@ def rendered(template: str | Path, content: Mapping[str, object]) -> str:
         autoescape=True, undefined=jinja2.StrictUndefined, loader=loader
     )
     environment.filters |= {"percent": percent, "score": score_text, "base64": encoded}
+    environment.filters["with_code"] = with_code
     environment.globals |= {"num_frames": NUM_FRAMES, "written_by": written_by}
     return environment.get_template(path.name).render(content)

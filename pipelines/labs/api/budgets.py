@@ -9,6 +9,7 @@ import pandas as pd
 
 from pipelines.io.atomic import sibling
 from pipelines.io.errors import ConfigError, check_one_of, listed, not_among, option, warn_of_unused
+from pipelines.io.natural_order import natural_order
 from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.labs.annotations.answers import has_answers
 from pipelines.labs.annotations.assumptions import Assumption
@@ -119,7 +120,7 @@ def time_budget(
     study = read_observations(
         source,
         zeros,
-        lambda videos: _select_recordings(videos, names, out),
+        lambda videos: _select_recordings(sorted(videos, key=natural_order), names, out),
         make_variable_file(variables),
         trial,
     )

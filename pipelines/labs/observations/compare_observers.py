@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.errors import RECORDING_ERRORS, ConfigError, DatasetError, listed, option
+from pipelines.io.natural_order import natural_order
 from pipelines.labs.annotations.assumptions import Assumption, reporting_assumptions
 from pipelines.labs.annotations.bouts import BoutCriterion
 from pipelines.labs.annotations.intervals import Span, merged, shared, within
@@ -111,7 +112,8 @@ class Compared(NamedTuple):
 
 def compare(pairs: Sequence[Pair]) -> list[Compared]:
     """Return a row per class, and a last row with an empty label for all classes together."""
-    classes = sorted({event.label for pair in pairs for event in (*pair.first, *pair.second)})
+    labels = {event.label for pair in pairs for event in (*pair.first, *pair.second)}
+    classes = sorted(labels, key=natural_order)
     tallies = [metrics.tally(*pair[:2], classes, pair.observed) for pair in pairs]
     total = metrics.Tally._make(sum(parts) for parts in zip(*tallies, strict=True))
     rows = []

@@ -9,6 +9,7 @@ from typing import NamedTuple
 import numpy as np
 
 from pipelines.features.evaluation.intervals import NORMAL_QUANTILE, estimate_icc, estimate_mean
+from pipelines.io.natural_order import natural_order
 from pipelines.labs.annotations.intervals import merged, seconds
 from pipelines.labs.annotations.search_record import Verdict
 from pipelines.labs.annotations.timed_events import Event
@@ -78,7 +79,7 @@ def pair_totals(pairs: Sequence[Pair]) -> list[PairedTotal]:
     events = [event for pair in pairs for event in (*pair.first, *pair.second)]
     states = {event.label for event in events if event.end > event.start}
     totals = []
-    for label in sorted({event.label for event in events}):
+    for label in sorted({event.label for event in events}, key=natural_order):
         measured = [
             (pair, _measure(pair.first, label), _measure(pair.second, label))
             for pair in pairs

@@ -1,6 +1,5 @@
 """Assemble the trials that a camera has split into several videos, by a column that names them."""
 
-import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -9,6 +8,7 @@ from pathlib import Path, PureWindowsPath
 from typing import NamedTuple
 
 from pipelines.io.errors import RECORDING_ERRORS, ConfigError, listed, option
+from pipelines.io.natural_order import natural_order
 from pipelines.labs.annotations.assumptions import Assumption
 from pipelines.labs.annotations.intervals import shared
 from pipelines.labs.annotations.observation import Observation
@@ -195,13 +195,12 @@ def _order_parts(videos: Collection[str], playlists: Iterable[Playlist]) -> list
     # A part that was not found has no folder.
     has_folders = len({Path(video).parent for video in videos} - {Path()}) > 1
 
-    def natural_order(video: str) -> tuple[list[str | int], str, int]:
+    def sort_key(video: str) -> tuple[object, str, int]:
         name, number = positions[video]
         text = Path(name).with_suffix("").as_posix() if has_folders else Path(name).stem
-        words = re.split(r"(\d+)", text.casefold())
-        return [int(word) if word.isdecimal() else word for word in words], name, number
+        return natural_order(text), name, number
 
-    return sorted(videos, key=natural_order)
+    return sorted(videos, key=sort_key)
 
 
 def _report_other_order(parts: Sequence[str], positions: Mapping[str, int]) -> Iterator[Assumption]:

@@ -7,8 +7,10 @@ from itertools import product
 from pathlib import Path
 
 from pipelines.features.reports.clips import rendered
+from pipelines.features.reports.short_paths import SharedPaths
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Output, run
+from pipelines.io.natural_order import natural_order
 from pipelines.io.system import command_line
 from pipelines.io.threads import in_order, num_processors
 from pipelines.labs.annotations.assumptions import Assumption, describe_assumptions
@@ -26,7 +28,6 @@ from pipelines.labs.observations.time_budget import time_budget
 from pipelines.labs.observations.variables import ByVariable
 from pipelines.labs.web_pages import TEMPLATES
 from pipelines.labs.web_pages.ethogram import Lane, Timeline, clock
-from pipelines.labs.web_pages.recording_names import SharedPaths
 from pipelines.labs.web_pages.recording_timelines import film, shared_parts
 from pipelines.labs.web_pages.variable_plots import MAX_LEVELS, plot_each_behaviour
 
@@ -35,7 +36,7 @@ MAX_RECORDINGS = 40
 MAX_PREVIEWS = 18
 MAX_PLOTS = 4
 
-RESULTS_VERSION = 4
+RESULTS_VERSION = 5
 
 
 class BuildNewRecordingsPage(SearchedRecordings, kw_only=True):
@@ -60,14 +61,13 @@ def detections_report(
     events = [(recording.video, event) for recording in searched for event in recording.events]
     least_confident = sorted(events, key=lambda pair: pair[1].probability)[:MAX_PREVIEWS]
     budget = budget or detections.to_budget()
-    timelines = [
-        _timeline(scored, recording.events, budget.classes)
-        for scored, recording in zip(budget.recordings, searched, strict=True)
-    ]
+    pairs = zip(budget.recordings, searched, strict=True)
+    by_name = sorted(pairs, key=lambda pair: natural_order(pair[0].video))
+    timelines = [_timeline(scored, search.events, budget.classes) for scored, search in by_name]
     is_table = out and out.suffix == ".csv"
     return _report(
         name,
-        budget,
+        budget._replace(recordings=[scored for scored, _ in by_name]),
         timelines,
         paths,
         detections.notes(),
@@ -117,7 +117,7 @@ def _report(
     by: str = "",
     **more: object,
 ) -> str:
-    recordings, classes = budget.recordings, budget.classes
+    recordings, classes = budget.recordings, sorted(budget.classes, key=natural_order)
     caveats = budget.list_caveats()
     num_continued = sum(
         bout.start < 0 for recording in recordings for bout in recording.split_bouts
@@ -192,7 +192,7 @@ def _timeline(
     for event in events:
         by_lane[event.subject, event.label].append(event)
     lanes, sources = [], [Source.DETECTED] if recording.needs_review else []
-    for subject, label in product(recording.observed.subjects, classes):
+    for subject, label in product(recording.observed.subjects, sorted(classes, key=natural_order)):
         if observed := recording.observed.time(subject, label):
             name = ": ".join(filter(None, [subject, label]))
             unreviewed = recording.observed.time(subject, label, sources)

@@ -30,7 +30,9 @@ from pipelines.video.datasets.splits import describe_untrained_classes
 from pipelines.video.probed_files import Problem, read_problems
 
 NUM_EXAMPLES = 5
-NUM_MISTAKES = 10
+MAX_MISTAKES = 200  # Each preview takes about 25 kB.
+MAX_MATRIX_CLASSES = 120
+NUM_WORST_CLASSES = 14
 NUM_MOTION = 3
 NUM_QUERIES = 3
 NUM_NEIGHBOURS = 4
@@ -44,6 +46,8 @@ FEW_CLIPS = 5
 WARNING = "WARNING: "
 # Maximum number of clips used for nearest neighbours and clustering.
 MAX_EMBEDDED = 5000
+
+RESULTS_VERSION = 2
 
 
 class BuildPage(Arguments):
@@ -85,7 +89,7 @@ def main(args: BuildPage) -> None:
             "chosen": chosen,
             **answer(args, methods, predictions, clips, warnings),
             "summary": findings.summary(classes),
-            "worst": classes[::-1][: findings.MAX_CLASSES],
+            "worst": classes[::-1][:NUM_WORST_CLASSES],
             "num_classes": len(classes),
             **mistakes(predictions, clips),
             **scenes(clips),
@@ -168,9 +172,9 @@ def mistakes(predictions: pd.DataFrame, clips: Clips) -> dict[str, object]:
         for row in errors.to_dict("records")
     ]
     return {
-        "matrix": matrix if len(classes) <= findings.MAX_CLASSES else None,
-        "wrong": shown(errors.head(NUM_MISTAKES), clips),
-        "errors": table,
+        "matrix": matrix if len(classes) <= MAX_MATRIX_CLASSES else None,
+        "wrong": shown(errors.head(MAX_MISTAKES), clips),
+        "num_errors": len(table),
         "errors_csv": csv_bytes([*table[0]], table) if table else b"",
     }
 

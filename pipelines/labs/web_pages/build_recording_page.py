@@ -13,6 +13,7 @@ from pipelines.io.atomic import write_text
 from pipelines.io.colours import assign_colours
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import as_command
+from pipelines.io.natural_order import natural_order
 from pipelines.io.scores import score_text
 from pipelines.labs.annotations import intervals
 from pipelines.labs.annotations.answers import ANSWERS
@@ -70,7 +71,8 @@ class BuildRecordingPage(Arguments):
 def main(args: BuildRecordingPage) -> None:
     tested = read_tested(args.tested)
     classes, reviewed = classes_of(tested), read_reviewed(args.tested)
-    shown = tested[:: -(-len(tested) // MAX_RECORDINGS)]
+    by_name = sorted(tested, key=lambda recording: natural_order(recording.path))
+    shown = by_name[:: -(-len(tested) // MAX_RECORDINGS)]
     units = units_of(tested, args.cells, args.independent, args.folds)
     on_units = [*filter(None, [units.describe_assumption(), describe_leakage(tested, units)])]
     agreement = metrics.agreement(tallies := tallies_of(tested, units))
@@ -94,6 +96,7 @@ def main(args: BuildRecordingPage) -> None:
         "has_annotated_intervals": _has_annotated_intervals(tested, reviewed),
         "minutes": count_minutes(tested),
         "num_recordings": len(tested),
+        "num_shown": len(shown),
         "num_units": len(tallies),
         "num_events": sum(len(recording.true) for recording in tested),
         "notes": [
@@ -114,7 +117,7 @@ def main(args: BuildRecordingPage) -> None:
         **shared_parts(
             [timeline(args.root, recording) for recording in shown],
             assign_colours(classes),
-            classes,
+            sorted(classes, key=natural_order),
         ),
         "track_use": track_use.lines,
         "tracks": track_stills(
@@ -230,7 +233,7 @@ def budgets(tested: Sequence[Tested], classes: Sequence[str]) -> list[dict[str, 
             row[kind] = {"events": int(events), "time": time, "percent": percent, "mean": length}
         row["f1"] = [None if np.isnan(f1[index]) else f1[index] for f1 in (event_f1, time_f1)]
         rows.append(row)
-    return rows
+    return sorted(rows, key=lambda row: natural_order(row["name"]))
 
 
 def timeline(root: Path, recording: Tested) -> Timeline:

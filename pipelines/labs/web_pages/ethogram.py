@@ -4,10 +4,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from pipelines.features.reports.short_paths import shorten_names
+from pipelines.io.natural_order import natural_order
 from pipelines.labs.annotations.intervals import Span
 from pipelines.labs.annotations.timed_events import Event, PlacedVideo
 from pipelines.labs.events.decoding import DetectedEvent
-from pipelines.labs.web_pages.recording_names import shorten_names
 from pipelines.labs.web_pages.svg import LINE_PX, WIDTH_PX, Figure, text_width_px, wrap
 
 MAX_TICKS = 7
@@ -69,7 +70,8 @@ def draw_ethograms(timelines: Sequence[Timeline], colours: Mapping[str, str]) ->
     px_per_second = track_px / seconds
     lane_px = {name: LANE_PX + LINE_PX * (len(lines[name]) - 1) for name in lines}
 
-    legend = [*colours.items(), ("observed", OBSERVED_COLOUR)]
+    legend = [(name, colours[name]) for name in sorted(colours, key=natural_order)]
+    legend.append(("observed", OBSERVED_COLOUR))
     if any(lane.unreviewed for lane in lanes):
         legend[-1:] = [("marked", OBSERVED_COLOUR), ("not marked", UNREVIEWED_COLOUR)]
     corners = _lay_out_legend([name for name, _ in legend], left)

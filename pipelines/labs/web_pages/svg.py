@@ -2,12 +2,12 @@
 
 import math
 import textwrap
+import unicodedata
 from collections.abc import Sequence
 from xml.etree import ElementTree
 
 WIDTH_PX = 960
 FONT_PX, LINE_PX = 13, 16
-CHARACTER_PX = 0.55 * FONT_PX
 SIGNATURE = "Drawn by motion-pipelines"
 INK, GREY = "#1b1e23", "#8a919c"
 
@@ -66,11 +66,28 @@ class Figure:
 
 def text_width_px(text: str) -> float:
     """Estimate the width of a line of text; the exact font is unknown until it is displayed."""
-    return CHARACTER_PX * max(1, len(text))
+    return FONT_PX * sum(map(_width_em, text or " "))
+
+
+def _width_em(character: str) -> float:
+    if character in "mwMW%" or unicodedata.east_asian_width(character) in ("W", "F"):
+        return 1.0
+    return 0.75 if character.isupper() else 0.35 if character in "ijl .,:" else 0.6
 
 
 def wrap(text: str, room_px: float) -> list[str]:
-    return textwrap.wrap(text, max(1, int(room_px / CHARACTER_PX))) or [""]
+    """Break a text into the longest lines that fit."""
+    wrappings = (textwrap.wrap(text, length) or [""] for length in range(len(text), 0, -1))
+    return next((lines for lines in wrappings if max(map(text_width_px, lines)) <= room_px), [text])
+
+
+def tick_text(tick: float) -> str:
+    """Format a tick without an exponent.
+
+    >>> tick_text(3 * 1e-05), tick_text(2e6), tick_text(0)
+    ('0.00003', '2000000', '0')
+    """
+    return f"{tick:.10f}".rstrip("0").removesuffix(".")
 
 
 def choose_ticks(values: Sequence[float]) -> list[float]:

@@ -3,11 +3,20 @@
 import math
 from collections.abc import Mapping, Sequence
 
+from pipelines.features.reports.short_paths import shorten_names
 from pipelines.io.colours import assign_colours
 from pipelines.labs.annotations.skipped import name_animal
 from pipelines.labs.observations.totals import MEASURES, PairedTotal, TotalAgreement
-from pipelines.labs.web_pages.recording_names import shorten_names
-from pipelines.labs.web_pages.svg import GREY, INK, LINE_PX, WIDTH_PX, Figure, choose_ticks, wrap
+from pipelines.labs.web_pages.svg import (
+    GREY,
+    INK,
+    LINE_PX,
+    WIDTH_PX,
+    Figure,
+    choose_ticks,
+    tick_text,
+    wrap,
+)
 
 ROW_PX, COLUMN_PX = 220, WIDTH_PX // len(MEASURES)
 AXES_WIDTH_PX, AXES_HEIGHT_PX = COLUMN_PX - 85, ROW_PX - 85
@@ -61,12 +70,12 @@ class Axes:
         middle, ticks = self._bottom - AXES_HEIGHT_PX / 2, choose_ticks(values)
         if is_count and ticks[1] - ticks[0] < 1:
             ticks = [*range(math.floor(min(values)), math.ceil(max(values)) + 1)]
-        self._figure.text(self._left - 46, middle, name, room_px=ROW_PX - 20, angle=-90)
+        self._figure.text(self._left - 54, middle, name, room_px=ROW_PX - 20, angle=-90)
         self._y_range = ticks[0], ticks[-1]
         for tick in ticks:
             y = self._y(tick)
             self._figure.line(self._left - 4, y, self._left, y)
-            self._figure.text(self._left - 7, y + 4, f"{tick:g}", "end", room_px=36)
+            self._figure.text(self._left - 7, y + 4, tick_text(tick), "end", room_px=42)
 
     def draw_level(
         self, y: float, first: float, last: float, colour: str = INK, dashes: str = "none"
@@ -102,7 +111,8 @@ def plot_agreement(
 ) -> str:
     """Return Bland-Altman plots as SVG. `difference` names the vertical axis."""
     colours = assign_colours(row.label for row in rows)
-    figure = Figure(ROW_PX * len(colours))
+    labels = [*dict.fromkeys(row.label for row in rows)]
+    figure = Figure(ROW_PX * len(labels))
     names = shorten_names(total.video for total in totals)
     difference = difference.replace("minus", "\N{MINUS SIGN}")
     for row in rows:
@@ -113,9 +123,9 @@ def plot_agreement(
         differences = [total.second - total.first for total in points]
         limits = [*filter(math.isfinite, (row.limit_low, row.limit_high))]
         ticks, unit = choose_ticks(means), UNITS[row.measure]
-        left, top = COLUMN_PX * [*MEASURES].index(row.measure), ROW_PX * [*colours].index(row.label)
+        left, top = COLUMN_PX * [*MEASURES].index(row.measure), ROW_PX * labels.index(row.label)
         axes = Axes(figure, left, top, row.name)
-        axes.set_x(f"mean of both ({unit})", {tick: f"{tick:g}" for tick in ticks})
+        axes.set_x(f"mean of both ({unit})", {tick: tick_text(tick) for tick in ticks})
         axes.set_y(f"{difference} ({unit})", [0, *differences, *limits])
         axes.draw_level(0, ticks[0], ticks[-1], GREY, "1 3")
         axes.draw_level(row.bias, ticks[0], ticks[-1])

@@ -10,11 +10,12 @@ from typing import NamedTuple
 import numpy as np
 
 from pipelines.features.evaluation.intervals import estimate_mean
+from pipelines.features.reports.short_paths import shorten_names
+from pipelines.io.natural_order import natural_order
 from pipelines.labs.annotations.skipped import name_animal
 from pipelines.labs.observations.budget_table import StudyBudget
 from pipelines.labs.observations.time_budget import Budget, time_budget
 from pipelines.labs.observations.totals import MEASURES
-from pipelines.labs.web_pages.recording_names import shorten_names
 from pipelines.labs.web_pages.svg import LINE_PX, WIDTH_PX, Figure, text_width_px, wrap
 from pipelines.labs.web_pages.total_plots import AXES_WIDTH_PX, COLUMN_PX, ROW_PX, Axes
 
@@ -81,7 +82,7 @@ def list_panels(budget: StudyBudget, variable: str) -> dict[str, list[Panel]]:
     levels, colours = _order_levels(level_of.values()), budget.colours
     return {
         label: [_make_panel(animals, measure, levels, colours[label]) for measure in MEASURES]
-        for label, animals in sorted(by_label.items())
+        for label, animals in sorted(by_label.items(), key=lambda item: natural_order(item[0]))
     }
 
 
@@ -125,13 +126,13 @@ def _order_levels(values: Iterable[str]) -> list[str]:
     (['saline', 'drug', '2.5 mg', '10 mg'], ['-3', '-1', '7'])
     """
 
-    def natural_order(text: str) -> list[str | float]:
+    def numeric_order(text: str) -> list[str | float]:
         parts = re.split(r"((?:(?<!\w)-)?\d+\.?\d*(?:e-?\d+)?)", text)
         if len(parts) == 1:
             return []
         return [float(part) if index % 2 else part for index, part in enumerate(parts)]
 
-    return sorted(dict.fromkeys(values), key=natural_order)
+    return sorted(dict.fromkeys(values), key=numeric_order)
 
 
 def _draw(panels: Sequence[Panel], variable: str) -> str:

@@ -21,7 +21,7 @@ tr:hover td { background: var(--card); }
 img { width: 60em; max-width: 100%; }
 """
 
-RESULTS_VERSION = 3
+RESULTS_VERSION = 4
 
 
 class RenderPage(Arguments):

@@ -182,7 +182,7 @@ def test_labels_are_clicked_and_saved(page, tmp_path, monkeypatch):
     assert all(Path(video).is_file() for video in table["video"])
     with browser_page() as tab:
         tab.goto((tmp_path / "next.html").as_uri())
-        tab.locator("input").first.fill('a "b"')
+        tab.locator("main input").first.fill('a "b"')
         tab.locator(".guess").last.click()
         with tab.expect_download() as download:
             tab.click("#save")

@@ -49,8 +49,8 @@ def test_one_error_in_many_clips_is_not_shown_as_100():
 
 def test_each_clip_of_a_class_counts_once():
     assert class_results(FOUND) == [
-        ClassResult("jump", 3, pytest.approx(50.0), "run"),
-        ClassResult("run", 2, pytest.approx(50.0), "jump"),
+        ClassResult("jump", 3, pytest.approx(50.0), [("run", 50)]),
+        ClassResult("run", 2, pytest.approx(50.0), [("jump", 50)]),
     ]
     assert majority_baseline(FOUND) == pytest.approx(60.0)
 

@@ -1,4 +1,4 @@
-"""Short names of recordings for reports, which get shared: a full path may reveal a user name."""
+"""Short paths of videos for reports, which get shared: a full path may reveal a user name."""
 
 import os
 import re

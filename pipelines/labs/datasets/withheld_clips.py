@@ -48,7 +48,7 @@ def withhold_leaks(
 ) -> Listing:
     """Remove from each split's training set the clips that share an `Origin` with a test clip."""
     videos = listing.videos
-    origins, scenes, messages = _find_origins(dataset, videos, table, options)
+    origins, scenes, cameras, messages = _find_origins(dataset, videos, table, options)
     roles = {video.path: {**video.roles} for video in videos}
     remarks, refusals, final_only = [], {}, defaultdict(list)
     all_kinds = set[str]()
@@ -85,6 +85,7 @@ def withhold_leaks(
                 f"{listed(sorted(emptied))} share their origin with a test clip ({counts}). "
                 + " ".join(_list_choices(table, [*kinds]))
             )
+    messages += _describe_shared_cameras(cameras, roles)
     if remarks:
         remedies = [SCENE_REMEDY] if SCENE in all_kinds else []
         remedies += map(COLUMN_REMEDY.format, sorted(all_kinds - {CONTENT, GROUP, SCENE}))
@@ -100,6 +101,19 @@ def withhold_leaks(
         refusals=refusals,
         final_only={**final_only},
     )
+
+
+def _describe_shared_cameras(
+    cameras: Mapping[str, str], roles: Mapping[str, Mapping[str, str]]
+) -> Iterator[str]:
+    """Name the splits that train and test on one fixed camera. The keys are clips' paths."""
+    uses = {(camera, *use) for clip, camera in cameras.items() for use in roles[clip].items()}
+    tested = {(camera, split) for camera, split, role in uses if role == "test"}
+    if splits := sorted({split for camera, split in tested if (camera, split, "train") in uses}):
+        yield (
+            "a large scene with several classes is taken for a fixed camera, so it is both trained "
+            f"and tested on in {listed(splits)}. {SCENE_REMEDY}"
+        )
 
 
 def _revealing_scenes(
@@ -136,8 +150,8 @@ def _list_choices(table: AnnotationTable, kinds: Sequence[str]) -> Iterator[str]
 
 def _find_origins(
     dataset: str, videos: Sequence[Video], table: AnnotationTable, options: CsvOptions
-) -> tuple[Mapping[str, list[Origin]], Mapping[str, Origin], list[str]]:
-    """Return each clip's `Origin`s and its inferred scene, both by path, and messages.
+) -> tuple[Mapping[str, list[Origin]], Mapping[str, Origin], Mapping[str, str], list[str]]:
+    """Return each clip's `Origin`s, inferred scene and undivided fixed camera, and messages.
 
     A scene counts as an origin only for clips without a named group or subject. Copies of a clip
     share all their origins.
@@ -181,12 +195,8 @@ def _find_origins(
         for heading, names in units.items()
         if not names
     ]
-    if has_unnamed and any(scene and not is_divided(scene) for scene in cameras):
-        messages.append(
-            "a large scene with several classes is taken for a fixed camera, so its clips may be "
-            f"both trained and tested on. {SCENE_REMEDY}"
-        )
-    return origins, scenes, messages
+    undivided = {name for name in cameras if name and not is_divided(name)}
+    return origins, scenes, {c: name for c, name in inferred.items() if name in undivided}, messages
 
 
 def _fixed_cameras(scenes: Mapping[str, str], labels: Mapping[str, str]) -> set[str]:

@@ -11,6 +11,7 @@ from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets import withheld_clips
 from pipelines.labs.datasets.class_folders import INDEPENDENT
 from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.labs.web_pages.findings import scope
 from pipelines.runner.datasets.catalog import list_videos
 from pipelines.video.datasets.manifest import EXCLUDED, WITHHELD
 from pipelines.video.decoding import VideoReader
@@ -313,6 +314,20 @@ def test_a_large_scene_of_several_classes_is_a_fixed_camera(scene, is_camera):
     )
 
     assert withheld() == (set() if is_camera else {f"{number}.avi" for number in scene[:-1]})
+
+
+@pytest.mark.parametrize("has_unnamed", [False, True])
+@pytest.mark.parametrize(("scene", "is_shared"), [([0, 1, 2, 16], True), ([0, 1, 2, 3], False)])
+def test_terminal_and_report_agree_on_a_shared_scene(scene, is_shared, has_unnamed):
+    groups = dict.fromkeys(scene, "inferred_scene_99") | ({9: ""} if has_unnamed else {})
+    write_columns(
+        group=lambda number: groups.get(number, f"inferred_scene_{number + 1}"),
+        split1=lambda number: "train" if number < 16 else "test",
+    )
+
+    listed = listing()
+
+    assert bool(listed.on_leaks) == bool(scope(listed.videos, ["split1"]).advice) == is_shared
 
 
 @pytest.mark.parametrize(("label", "expected"), [("a", {"0.avi"}), ("b", set())])

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 WIDTHS_PX = (360, 1280)
-SCRIPT = Path(__file__).with_suffix(".js").read_text("utf-8")
+SCRIPT = Path(__file__).with_suffix(".mjs").read_text("utf-8")
 UNFOLD = "document.querySelectorAll('details').forEach(details => { details.open = true; })"
 # Scroll timelines are updated in the frame after a layout.
 TWO_FRAMES = "new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"

@@ -92,7 +92,7 @@ class EditorPage:
 
     def add_class(self, name):
         self.tab.fill("#new input", name)
-        self.press("Enter")
+        self.press("Enter", "Escape")
 
     @property
     def time(self):

@@ -65,6 +65,7 @@ class ClassKeys:
         classes = self._stored.classes
         if name in classes and successor not in classes:
             classes[classes.index(name)] = successor
+            self._stored.declared.pop(name, None)
             self._write()
 
     def use(self, labels: Iterable[str]) -> None:

@@ -4,6 +4,8 @@ import os
 import re
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from pipelines.io.csv_rows import csv_bytes
 from pipelines.io.errors import DatasetError, listed
 from pipelines.labs.annotations.annotation_table import CHECKSUM, AnnotationTable
@@ -128,7 +130,13 @@ class _ListedClips:
             elif not owner:
                 self.changed.append(Clip(path, cells=rows[path]))
 
-        self.record = Record([], unlisted)
+        # Remember the clips whose rows were deleted, so that `motion label` doesn't offer them.
+        excluded = [
+            replace(clip, path=path, is_excluded=True)
+            for clip, path in paths.items()
+            if path not in rows and clip.path not in rows
+        ]
+        self.record = Record(excluded, unlisted)
         for path, row in rows.items():
             last = before.get(path, Clip(path))
             clip = Clip(

@@ -18,14 +18,20 @@ from pipelines.labs.annotations.cells import UNCLEAR, is_missing
 from pipelines.labs.annotations.timed_events import NOTHING
 from pipelines.labs.datasets.class_shortcuts import ClassKeys, follow_table
 from pipelines.labs.labelling.blinding import record_blinding
+from pipelines.labs.labelling.journal import Journal, journal_handlers
 from pipelines.labs.labelling.local_server import Handler, as_json, decoded
 from pipelines.labs.labelling.playback import Playback
 from pipelines.labs.labelling.playlist import Playlist, PlaylistItem
-from pipelines.labs.labelling.saved_progress import RecordingProgress, load_progress, save_progress
+from pipelines.labs.labelling.saved_progress import (
+    RecordingProgress,
+    load_progress,
+    open_journal,
+    save_progress,
+)
 from pipelines.labs.labelling.sprite_sheets import LAYOUTS
 from pipelines.labs.studies.event_labels import Entry, EventTable, MarkClasses
 
-MAX_DOUBLINGS = 6
+MAX_DOUBLINGS = 6  # of the speed. A high frame rate adds as many again, at most.
 MARK_TITLE = "marked time"
 
 
@@ -48,6 +54,8 @@ class Editor:
         self._tables = [*dict.fromkeys(item.table for item in playlist.items)]
         self._open_playback = lru_cache(maxsize=4)(Playback)
         self._edited_indices = set[int]()
+        self._last_edit: tuple[int, bytes, str] | None = None  # index, request, resulting version
+        self._offered_classes = set[str]()
         self._lock = threading.Lock()  # Guards the event tables and the keyboard shortcuts.
 
     def list_handlers(self) -> dict[str, Handler]:
@@ -59,6 +67,7 @@ class Editor:
                 f"GET {path.name}": partial(Response, path.read_bytes(), mimetype="text/javascript")
                 for path in modules
             },
+            **journal_handlers(self._list_journals, self._lock),
             "GET recordings": self._list_recordings,
             "GET classes": self._list_classes,
             "GET media/<int:index>": lambda index: as_json(self._find_playback(index).describe()),
@@ -87,7 +96,7 @@ class Editor:
         return self._playlist.items[index]
 
     def _find_playback(self, index: int, layout: int = 0, doublings: int = 0) -> Playback:
-        if layout >= len(LAYOUTS) or doublings > MAX_DOUBLINGS:
+        if layout >= len(LAYOUTS) or doublings > 2 * MAX_DOUBLINGS:
             raise NotFound
         return self._open_playback(self._find_item(index).path)
 
@@ -127,19 +136,28 @@ class Editor:
     def _edit(self, index: int, sent: bytes) -> Response:
         item, edit = self._find_item(index), decoded(sent, Edit)
         with self._lock:
+            version = item.table.read_version(item.path)
+            if (index, sent, version) == self._last_edit:  # The page has missed the response.
+                return as_json(version)
             # Check for conflicts first, so that a refused edit doesn't reach `record_blinding`.
-            is_outdated = edit.version and edit.version != item.table.read_version(item.path)
+            is_outdated = edit.version and edit.version != version
             if is_outdated or self._is_deleted_review(item.table):
                 raise OutdatedEditError(item.table.path)
             if self._playlist.is_review and index not in self._edited_indices:
                 record_blinding(item)
                 self._edited_indices.add(index)
-            version = item.table.edit(item.path, edit.removed, edit.added, edit.version)
+            with open_journal(item).recording():
+                version = item.table.edit(item.path, edit.removed, edit.added, edit.version)
+            self._last_edit = index, sent, version
             self._read_keys(is_own_edit=True)
         return as_json(version)
 
     def _is_deleted_review(self, table: EventTable) -> bool:
         return self._playlist.is_review and not table.path.exists()
+
+    def _list_journals(self) -> list[Journal]:
+        items = self._playlist.items
+        return [open_journal(item) for item in items if not self._is_deleted_review(item.table)]
 
     def _save_progress(self, index: int, sent: bytes) -> Response:
         with self._lock:
@@ -162,8 +180,11 @@ class Editor:
         names = self._list_used_classes().union(*(classes for _, classes in self._list_marks()))
         table = self._tables[0]
         in_table = table.list_classes().union(*(listed or () for _, listed in table.list_marks()))
-        follow_table(table.path, in_table, is_own_edit)
-        return ClassKeys(table.path, [NOTHING], names, self._recent_keys)
+        # Without a new name, no class was renamed: one that has lost its events keeps its key.
+        follow_table(table.path, in_table, is_own_edit or in_table < self._offered_classes)
+        keys = ClassKeys(table.path, [NOTHING], names, self._recent_keys)
+        self._offered_classes = {*keys.by_class()}
+        return keys
 
     def _list_classes(self) -> Response:
         with self._lock:

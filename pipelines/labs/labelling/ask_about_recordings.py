@@ -1,9 +1,10 @@
 """`motion ask`: confirm or reject the most likely candidates for a rare class."""
 
+import json
 import os
 import threading
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError
 from contextlib import ExitStack, contextmanager, suppress
 from functools import lru_cache
@@ -46,6 +47,7 @@ from pipelines.labs.features.step_store import StoredSteps
 from pipelines.labs.features.step_supply import StepSupply, results_of
 from pipelines.labs.inference.event_member import Events
 from pipelines.labs.inference.model_folder import read_model
+from pipelines.labs.labelling.journal import Journal, journal_handlers
 from pipelines.labs.labelling.local_server import Handler, as_json, decoded, serve
 from pipelines.labs.studies.study_time import review_times
 from pipelines.labs.tracks.crops import by_subject, required_tracks
@@ -59,6 +61,7 @@ from pipelines.video.film_strip import encode_strip, spread
 PREVIEW_SIZE = (360, 480)  # height, width in px
 PREVIEW_FPS = 12.5
 MAX_PREVIEWS = 50  # previews cached in memory
+MEANINGS = {"yes": True, "no": False}
 
 
 class Asking:
@@ -103,7 +106,20 @@ class Asking:
         self._scanning, self.is_closed = ExitStack(), False
         self._numbers: dict[Question, int] = {}  # ids of the questions sent to the browser
         self._num_read, self._lock = 0, threading.Lock()
+        journal = self._journal = Journal(self.table, "", self._read_by_key, self._restore)
+        self.journal_handlers = journal_handlers(lambda: [journal], self._lock)
         self.film = lru_cache(MAX_PREVIEWS)(self._film)
+
+    def _read_by_key(self) -> dict[str, str]:
+        return {
+            f"{video}, {when(event)}\t{json.dumps([video, *event])}": "yes" if is_yes else "no"
+            for video, (event, is_yes) in read_answers(self.table)
+        }
+
+    def _restore(self, answers: Mapping[str, str]) -> None:
+        for key, answer in answers.items():
+            video, *event = json.loads(key.rpartition("\t")[2])
+            write_answer(self.table, video, Event(*event), MEANINGS.get(answer))
 
     def _in_seconds(self, recording: Recording) -> Recording:
         if not recording.counts_frames:
@@ -169,8 +185,8 @@ class Asking:
         `before` is the answer that the browser showed. Raise an OutdatedEditError if the table's
         answer is neither `before` nor the new answer.
         """
-        with self._lock:
-            question, is_yes = self.question(number), {"yes": True, "no": False}.get(answer)
+        with self._lock, self._journal.recording():
+            question, is_yes = self.question(number), MEANINGS.get(answer)
             (stored,) = find_answers(self.table, [question])
             if stored not in (before, is_yes):
                 raise OutdatedEditError(self.table)
@@ -280,6 +296,7 @@ def ask_handlers(asking: Asking) -> dict[str, Handler]:
         return as_json(asking.state())
 
     return {
+        **asking.journal_handlers,
         "GET ": page,
         "GET film/<int:number>": lambda number: Response(
             asking.film(number), mimetype="image/webp"

@@ -64,7 +64,7 @@ export class Controls {
     for (const id of ["confirm", "decline"]) set(id, "hidden", !state.question);
     for (const { id } of at("actions").children) {
       const entry = id === "accept" ? findAcceptable(state) : target;
-      set(id, "disabled", !entry);
+      set(id, "ariaDisabled", String(!entry)); // `disabled` would drop the focus.
     }
     for (const button of document.querySelectorAll(".class")) {
       button.classList.toggle(
@@ -110,8 +110,9 @@ export class Controls {
     const removable = classes.map(({ name, isRemovable }) => isRemovable && !isUsed(name));
     // Replacing a button that is held would lose its release.
     if (!this.#hasChanged("classes", classes, ...removable)) return;
-    at("classes").replaceChildren(
-      ...classes.map((behaviour, index) => this.#createClassRow(behaviour, removable[index])),
+    replaceKeepingFocus(
+      at("classes"),
+      classes.map((behaviour, index) => this.#createClassRow(behaviour, removable[index])),
     );
   }
 
@@ -140,6 +141,7 @@ export class Controls {
       row.append(
         create("button", {
           className: "remove",
+          value: name,
           textContent: "×",
           title: "remove this class",
           onclick,
@@ -148,7 +150,13 @@ export class Controls {
     }
     const onchange = () => this.#changeClass(name, !isPoint);
     row.append(
-      create("input", { type: "checkbox", checked: isPoint, title: "point events", onchange }),
+      create("input", {
+        type: "checkbox",
+        value: name,
+        checked: isPoint,
+        title: "point events",
+        onchange,
+      }),
     );
     return row;
   }
@@ -205,5 +213,5 @@ function drawTexts(state, target, saveStatus) {
     mode: isRelabelling(state) ? "Change its class (Esc to add events)" : "Add an event",
   };
   for (const [id, text] of Object.entries(texts)) set(id, "textContent", text);
-  set("markInterval", "disabled", !justWatched);
+  set("markInterval", "ariaDisabled", String(!justWatched));
 }

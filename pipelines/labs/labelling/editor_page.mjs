@@ -135,7 +135,7 @@ export class Page {
     };
     document.onkeydown = (event) => {
       if (event.target.matches(PRESSABLE) && ["Enter", " "].includes(event.key)) return;
-      const action = !event.target.closest("form") && translateKeyDown(this.state, event);
+      const action = !event.target.matches("#new input") && translateKeyDown(this.state, event);
       if (!action) return;
       event.preventDefault();
       if (event.repeat && !repeats(this.state, action[0])) return;
@@ -161,7 +161,6 @@ export class Page {
       const input = at("new").querySelector("input");
       this.#addClass(input.value.trim());
       input.value = "";
-      input.blur();
     };
   }
 

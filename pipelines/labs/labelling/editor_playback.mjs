@@ -1,5 +1,6 @@
 // Rules of the playhead, and of what counts as watched. Only `watch` adds to that.
-import { clamp, isWithin, union } from "./editor_intervals.mjs";
+import { frameAt, lastFrame, startOf } from "./editor_frames.mjs";
+import { clamp, isWithin, roundTime, union } from "./editor_intervals.mjs";
 import {
   changeRecording,
   doublingsOf,
@@ -20,28 +21,27 @@ const MIN_SPEED = 0.25;
 const MAX_STEP_SECONDS = 0.25; // After a stall, playback slows down instead of skipping more.
 const CONTEXT_SECONDS = 0.5; // played before and after an event
 const NOTICE_SECONDS = 4;
-
-const frameAt = (draft, time) => Math.floor(time * recordingOf(draft).media.fps + 1e-6);
-// Tables have milliseconds. Rounding down would give a time in the previous frame.
-const startOf = (draft, frame) =>
-  Math.max(0, Math.ceil((1000 * frame) / recordingOf(draft).media.fps - 1e-6) / 1000);
+const [MIN_PAUSE_SECONDS, MIN_PAUSE_FRAMES] = [2, 4]; // as in video/timeline.py
 
 // Return the start of the frame that is drawn for a time; the recording's end stays as it is.
 function snap(draft, time, spacing = 1) {
-  const { seconds } = recordingOf(draft).media;
-  if (time >= seconds) return seconds;
-  return startOf(draft, spacing * Math.floor(frameAt(draft, time) / spacing));
+  const { media } = recordingOf(draft);
+  if (time >= media.seconds) return media.seconds;
+  const start = startOf(media, spacing * Math.floor(frameAt(media, time) / spacing));
+  // Where the camera has paused, the playhead moves on without frames.
+  const isInPause =
+    time - start >= Math.max(MIN_PAUSE_SECONDS, (MIN_PAUSE_FRAMES * spacing) / media.fps);
+  return isInPause ? roundTime(time) : start;
 }
 
 // Count the frames from a time to the playhead as watched.
 function watch(draft, from) {
   const recording = recordingOf(draft);
-  const { fps, seconds } = recording.media;
-  const end = startOf(draft, frameAt(draft, draft.time) + 1);
-  const isLast = end > seconds - 0.5 / fps;
+  const { media } = recording;
+  const frame = frameAt(media, draft.time);
   const frames = {
-    start: startOf(draft, frameAt(draft, from)),
-    end: isLast ? wholeOf(recording).end : end,
+    start: startOf(media, frameAt(media, from)),
+    end: frame >= lastFrame(media) ? wholeOf(recording).end : startOf(media, frame + 1),
   };
   changeRecording(draft, draft.number, { watched: union([...recording.watched, frames]) });
 }
@@ -77,8 +77,18 @@ export function seek(draft, seconds) {
 export function stepFrame(draft, direction) {
   if (draft.isShown) watch(draft, draft.time);
   pause(draft);
-  jump(draft, startOf(draft, frameAt(draft, draft.time) + direction));
+  const { media } = recordingOf(draft);
+  const frame = draft.time >= media.seconds ? lastFrame(media) + 1 : frameAt(media, draft.time);
+  jump(draft, startOf(media, frame + direction));
   draft.playedFrom = draft.time;
+}
+
+// In a time-lapse video, a frame can last longer than the jump.
+export function jumpForward(draft, seconds) {
+  const { time } = draft;
+  const { media } = recordingOf(draft);
+  jump(draft, time + seconds);
+  if (draft.time <= time) jump(draft, startOf(media, frameAt(media, time) + 1));
 }
 
 export function changeSpeed(draft, factor) {

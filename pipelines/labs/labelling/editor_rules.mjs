@@ -30,6 +30,7 @@ import {
   deselect,
   frameShown,
   jump,
+  jumpForward,
   pause,
   playEvent,
   playUnwatched,
@@ -150,7 +151,10 @@ function loseFocus(draft) {
 function endBout(draft, bout) {
   const interval = between(roundTime(bout.start), roundTime(draft.time));
   draft.openBouts = draft.openBouts.filter((open) => open !== bout);
-  if (interval.start === interval.end) return;
+  if (interval.start === interval.end) {
+    const advice = isBehaviour(bout) ? " For point events, tick the class." : "";
+    return notify(draft, `Nothing was added: it ended on the frame where it began.${advice}`);
+  }
   if (isBehaviour(bout)) return addEvent(draft, { ...bout, ...interval });
   proposeMark(
     draft,
@@ -200,6 +204,9 @@ function moveBoundary(draft, entry, side) {
 
 // Unlike a drag, a key takes a touching bout along.
 function setBoundary(draft, bout, side) {
+  if (side === "end" && bout.start === bout.end && bout.end < draft.time) {
+    return change(draft, bout, { end: draft.time }); // A point event becomes a bout.
+  }
   const isSelected = bout === draft.selected;
   const both = moveSharedBoundary(draft, bout, side);
   if (!both) return moveBoundary(draft, bout, side);
@@ -340,7 +347,7 @@ const COMMANDS = {
   slower: (draft) => changeSpeed(draft, 0.5),
   faster: (draft) => changeSpeed(draft, 2),
   back: (draft) => jump(draft, draft.time - JUMP_SECONDS),
-  forward: (draft) => jump(draft, draft.time + JUMP_SECONDS),
+  forward: (draft) => jumpForward(draft, JUMP_SECONDS),
   frameBack: (draft) => stepFrame(draft, -1),
   frameForward: (draft) => stepFrame(draft, 1),
   seek,

@@ -3,7 +3,7 @@
 // An entry is a row of the table, {start, end, label, subject, cells}: an event, or a mark, which
 // declares an interval complete for the classes that it lists. A likely miss is no row, and has a
 // score. annotations/review_table.py defines the rows.
-import { contains, isWithin, roundTime, subtract, union } from "./editor_intervals.mjs";
+import { clamp, contains, isWithin, roundTime, subtract, union } from "./editor_intervals.mjs";
 
 export const BACKGROUND = "nothing";
 export const STATUS = "review_status";
@@ -11,9 +11,14 @@ export const CLASSES = "reviewed_classes";
 export const OPEN_END = 1e9; // of a mark without times, as in studies/event_labels.py
 // Keys still act on an event this far from the playhead.
 export const NEAR_SECONDS = 2;
+const PLAYBACK_FPS = 30;
 const REACTION_SECONDS = 0.25;
 
+const listAnimals = (entries) =>
+  [...new Set(entries.map(({ subject }) => subject))].filter(Boolean).sort();
+
 export function createState({ isReview, maxDoublings }, recordings, classes) {
+  const allAnimals = listAnimals(recordings.flatMap(({ entries }) => entries));
   return {
     isReview,
     maxSpeed: 2 ** maxDoublings,
@@ -23,9 +28,11 @@ export function createState({ isReview, maxDoublings }, recordings, classes) {
         name,
         number,
         subjects,
+        // Without tracks, the table names the animals. Those of other recordings come last.
+        tableSubjects: [...new Set([...listAnimals(entries), "", ...allAnimals])],
         seconds,
         progress, // as an earlier page saved it, if any did
-        media: undefined, // {seconds, fps, gaps, animals, skeleton} once loaded; null if unreadable
+        media: undefined, // as in playback.py, once loaded; null if unreadable
         watched: progress?.watched ?? [], // the intervals that were played
         table: indexTable(
           entries,
@@ -90,8 +97,13 @@ export const listBehaviours = (state) =>
     .filter((name) => name !== BACKGROUND)
     .sort();
 
-// Each doubling of the speed doubles the spacing of the frames that are drawn.
-export const doublingsOf = (state) => (isPlaying(state) ? Math.max(0, Math.log2(state.speed)) : 0);
+// Each doubling of the speed, or of a high frame rate, doubles the spacing of the frames that are
+// drawn during playback.
+export function doublingsOf(state) {
+  if (!isPlaying(state)) return 0;
+  const factor = clamp(1, recordingOf(state).media.fps / PLAYBACK_FPS, state.maxSpeed);
+  return Math.max(0, Math.round(Math.log2(state.speed * factor)));
+}
 
 // Return the state at the frame on screen, which the playhead is ahead of during playback. The page
 // draws this state, and all input acts on it.
@@ -174,8 +186,9 @@ export function progressOf(state) {
 
 // The subject "" stands for all animals.
 export function listSubjects(state) {
-  const { subjects, media } = recordingOf(state);
-  return state.isReview ? subjects.filter(Boolean) : [...media.animals.filter(Boolean), ""];
+  const { subjects, tableSubjects, media } = recordingOf(state);
+  if (state.isReview) return subjects.filter(Boolean);
+  return media.animals.some(Boolean) ? [...media.animals.filter(Boolean), ""] : tableSubjects;
 }
 
 // Return the chosen animal's events near the playhead.

@@ -89,7 +89,11 @@ export class Timeline {
     const inputs = [...geometry, table, state.classes, state.order, target, openBouts, movingEdge];
     if (inputs.every((input, index) => input === this.#drawn[index])) return;
     this.#drawn = inputs;
-    const subjects = listSubjects(state).filter(Boolean);
+    const isHere = (name) =>
+      state.isReview ||
+      media.animals.includes(name) ||
+      table.events.some(({ subject }) => subject === name);
+    const subjects = listSubjects(state).filter((name) => name && isHere(name));
     const availablePx = Math.floor((0.3 * innerHeight - AXIS_PX) / state.classes.length);
     const lanePx = clamp(12, availablePx, Math.max(22, 12 * subjects.length));
     this.#drawLanes(state, lanePx);

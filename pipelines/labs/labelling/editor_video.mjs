@@ -1,4 +1,5 @@
 // Draw the frame at the playhead from sprite sheets, or keypoints without a video.
+import { frameAt, lastFrame } from "./editor_frames.mjs";
 import { doublingsOf, isPlaying, recordingOf } from "./editor_state.mjs";
 
 const [SMALL, FULL] = [0, 1]; // indices of the layouts
@@ -58,14 +59,14 @@ export class Video {
   }
 
   #locate(state, layout, sheetsAhead = 0) {
-    const { fps, seconds } = recordingOf(state).media;
+    const { media } = recordingOf(state);
     const { num_frames: size, num_columns: columns } = this.#layouts[layout];
     const doublings = doublingsOf(state);
-    const rate = fps / 2 ** doublings;
-    const frame = Math.floor(Math.min(state.time, seconds - 0.5 / fps) * rate + 1e-6);
+    const last = lastFrame(media) >> doublings;
+    const frame = Math.min(frameAt(media, state.time) >> doublings, last);
     const sheet = Math.floor(frame / size) + sheetsAhead;
     const url = [state.number, layout, doublings, sheet].join("/");
-    return { url, size, columns, cell: frame % size, exists: (sheet * size) / rate < seconds };
+    return { url, size, columns, cell: frame % size, exists: sheet * size <= last };
   }
 
   async #load({ url, exists }, media) {

@@ -14,9 +14,10 @@ const state = {
   picture: "loading", // then "seen" or "failed"
   suggestion: undefined, // stays while its clip is on screen; null for none
   notice: "", // of damage to the clip on screen
+  excluded: new Set(), // the clips whose rows were deleted from the table
   history: [],
   skipped: new Set(),
-  filter: "unlabelled", // or "labelled", "all" or "class:NAME"
+  filter: "unlabelled", // or "labelled", "all", "excluded" or "class:NAME"
   search: "",
   numListed: NUM_LISTED,
 };
@@ -36,7 +37,10 @@ function labelOf(clip) {
 
 function isListed(clip) {
   const label = labelOf(clip);
-  const isOfFilter = { all: true, labelled: label, unlabelled: !label }[state.filter];
+  if (state.excluded.has(clip) !== (state.filter === "excluded")) return false;
+  const isOfFilter = { all: true, excluded: true, labelled: label, unlabelled: !label }[
+    state.filter
+  ];
   if (!(isOfFilter ?? state.filter === `class:${label}`)) return false;
   return state.names[clip].toLowerCase().includes(state.search);
 }
@@ -62,7 +66,7 @@ function beginPass() {
 }
 
 function beginPassOrCheck() {
-  const isDone = state.names.every((_, clip) => labelOf(clip));
+  const isDone = state.names.every((_, clip) => labelOf(clip) || state.excluded.has(clip));
   if (isDone && state.filter === "unlabelled") state.filter = "labelled";
   beginPass();
 }
@@ -88,10 +92,15 @@ function saveClasses(path, sent) {
 const ACTIONS = {
   loaded({ clips, order, labels, server }) {
     Object.assign(state, { names: clips.map(({ name }) => name), order, labels, server });
+    state.excluded = new Set(server.excluded);
     beginPassOrCheck();
   },
   polled({ server, labels = state.labels }) {
-    Object.assign(state, { server, labels });
+    const wasExcluded = state.excluded.has(state.clip);
+    Object.assign(state, { server, labels, excluded: new Set(server.excluded) });
+    if (state.filter === "excluded" && !state.excluded.size) state.filter = "all";
+    // A label would give it a row again.
+    if (!wasExcluded && state.excluded.has(state.clip)) ACTIONS.skip();
     if (labelOf(state.clip)) state.suggestion = null;
     const name = state.filter.match(/^class:(.*)/s)?.[1];
     if (name && !server.classes.includes(name)) state.filter = "all";
@@ -126,6 +135,7 @@ const ACTIONS = {
     } else if (state.picture !== "loading") show(nextClip());
   },
   back() {
+    state.history = state.history.filter((clip) => !state.excluded.has(clip) || isListed(clip));
     if (!state.history.length) return;
     state.clip = undefined;
     show(state.history.pop());
@@ -200,7 +210,11 @@ function fill(id, items, makeChild) {
   const content = JSON.stringify(items);
   if (at(id).content === content) return;
   at(id).content = content;
-  at(id).replaceChildren(...items.map(makeChild));
+  replaceKeepingFocus(at(id), items.map(makeChild));
+}
+
+function countIncluded() {
+  return state.names.length - state.excluded.size;
 }
 
 function labelText(clip) {
@@ -216,7 +230,9 @@ function draw() {
   at("name").textContent = state.names[clip];
   at("label").textContent = labelText(clip) && `Label: ${labelText(clip)}`;
   at("guess").textContent = suggestion ? `${suggestion.label}? ${suggestion.percent} %` : "";
-  at("notice").textContent = state.notice ?? "";
+  at("notice").textContent = state.excluded.has(clip)
+    ? "This clip is excluded, since its row was deleted. A label includes it again."
+    : (state.notice ?? "");
   at("pending").hidden = suggestion !== undefined;
   drawClasses(clip, counts);
   drawList(clip, counts, numLabelled);
@@ -231,7 +247,8 @@ function drawClasses(clip, counts) {
   fill("classes", items, ([name, key, hidden]) => {
     const give = { className: "class", value: name, onclick: () => input("give", name) };
     const title = `Remove the class ${name}`;
-    const remove = { hidden, title, ariaLabel: title, onclick: () => input("removeClass", name) };
+    const onclick = () => input("removeClass", name);
+    const remove = { hidden, title, ariaLabel: title, value: name, onclick };
     const buttons = [element("button", give, `${key}  ${name}`), element("button", remove, "×")];
     return element("div", {}, ...buttons);
   });
@@ -246,9 +263,10 @@ function drawClasses(clip, counts) {
 
 function drawList(shown, counts, numLabelled) {
   const options = [
-    [`Unlabelled clips (${state.names.length - numLabelled})`, "unlabelled"],
+    [`Unlabelled clips (${countIncluded() - numLabelled})`, "unlabelled"],
     [`Labelled clips (${numLabelled})`, "labelled"],
-    [`All clips (${state.names.length})`, "all"],
+    [`All clips (${countIncluded()})`, "all"],
+    ...(state.excluded.size ? [[`Excluded clips (${state.excluded.size})`, "excluded"]] : []),
     ...state.server.classes.map((name) => [`${name} (${counts.get(name) ?? 0})`, `class:${name}`]),
   ];
   fill("filter", options, (option) => new Option(...option));
@@ -265,6 +283,10 @@ function drawList(shown, counts, numLabelled) {
     return element("button", { value: clip, onclick }, ...cells);
   });
   for (const row of at("list").children) row.ariaCurrent = Number(row.value) === shown;
+  setText(
+    at("empty"),
+    state.search && !listed.length ? `None of these clips has “${state.search}” in its name.` : "",
+  );
   at("more").hidden = rows.length === listed.length;
 }
 
@@ -272,7 +294,7 @@ function drawProgress(numLabelled) {
   const { names, unsaved, server } = state;
   const isExtracting = server.described < names.length && !Object.keys(server.guesses).length;
   at("progress").textContent = [
-    `${numLabelled} of ${names.length} clips labelled.`,
+    `${numLabelled} of ${countIncluded()} clips labelled.`,
     unsaved.length && `${unsaved.length} not saved yet.`,
     labelOf(state.clip) && nextClip() === undefined && "This was the last clip; → starts again.",
     isExtracting && `Features extracted for ${server.described} so far.`,
@@ -320,7 +342,6 @@ at("new").onsubmit = (event) => {
   if (!field.value.trim() || saves.isBlocked) return;
   input("addClass", field.value.trim());
   field.value = "";
-  field.blur();
 };
 document.onkeydown = (event) => {
   const { key, target } = event;

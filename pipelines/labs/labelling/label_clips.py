@@ -22,15 +22,18 @@ from pipelines.io.system import command_line
 from pipelines.labs.annotations.annotation_table import class_key, is_class
 from pipelines.labs.datasets.class_shortcuts import ClassKeys, follow_table
 from pipelines.labs.labelling.active_learning import Answer, Described, Learned, change, learn
+from pipelines.labs.labelling.journal import journal_handlers
 from pipelines.labs.labelling.labelled_clips import ClipFolder, labelled_elsewhere
 from pipelines.labs.labelling.local_server import OPENING, Handler, as_json, decoded, serve
-from pipelines.labs.labelling.sprite_sheets import LAYOUTS, MAX_FPS, SpriteSheets
+from pipelines.labs.labelling.sprite_sheets import LAYOUTS, SpriteSheets
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.tracks.recording_times import recording_length
 from pipelines.video.container import read_index
 from pipelines.video.film_strip import film_strip
+from pipelines.video.frame_times import FrameTimes
 
 PREVIEW_SIZE = (324, 432)  # Height and width of a preview in px.
+MAX_FPS = 30.0
 # Previews cached in memory, about 100 kB each.
 MAX_PREVIEWS = 500
 MAX_OPEN_CLIPS = 4  # Each open clip holds a decoder and its sprite sheets.
@@ -67,6 +70,8 @@ class Labelling:
         self._last = Learned({}, [])
         self._has_new = threading.Event()
         self._lock = threading.Lock()
+        journal = self._journal = clips.open_journal(self._refresh)
+        self.journal_handlers = journal_handlers(lambda: [journal], self._lock)
         self.film = lru_cache(MAX_PREVIEWS)(self._film)
         self.open_clip = lru_cache(MAX_OPEN_CLIPS)(self._open_clip)
 
@@ -78,32 +83,40 @@ class Labelling:
         path, layout = self.clips[number].path, LAYOUTS[0]
         seconds, fps = recording_length(path)
         fps = min(fps, MAX_FPS)
-        return {"seconds": seconds, "fps": fps, **layout._asdict()}, SpriteSheets(path, fps, layout)
+        sheets = SpriteSheets(path, FrameTimes(np.zeros(1), fps), layout)
+        return {"seconds": seconds, "fps": fps, **layout._asdict()}, sheets
 
     def read_labels(self) -> list[str]:
         """Return each clip's label, as the table has it now."""
         with self._lock:
-            self._refresh()
-            labels = self._labels
+            labels = self._refresh()
         return [labels.get(number, "") for number in range(len(self.clips))]
 
-    def _refresh(self) -> None:
-        """Read the table again if another program has changed it."""
+    def _refresh(self) -> dict[int, str]:
+        """Return the labels; read the table again if another program has changed it."""
         if (digest := digest_if_present(self._source.table)) != self._digest:
             labels = self._source.read_labels()
             self._former_classes.update(self._keys.by_class())
-            gone = {*self._labels.values()} - {*labels.values()}
-            for clip, name in self._labels.items():
-                if name in gone and clip in labels:
-                    gone.remove(name)
-                    self._keys.pass_on(name, labels[clip])
-            self._use(labels, is_own_edit=False)
+            self._keep_classes(labels)
+            for name in {*self._labels.values()} - {*labels.values()}:
+                clips = [clip for clip, label in self._labels.items() if label == name]
+                successor, *others = {labels.get(clip, "") for clip in clips}
+                # Another label for a class's only clip is a correction, and no new name.
+                is_renamed = len(clips) > 1 or class_key(successor) == class_key(name)
+                if is_renamed and successor and not others:
+                    self._keys.pass_on(name, successor)
+            self._use(labels)
             self._digest = digest
+        return self._labels
+
+    def _keep_classes(self, labels: Mapping[int, str]) -> None:
+        """Let a class keep its button and its key even if no clip has it any more."""
+        for name in self._keys.by_class().keys() - {*labels.values(), *self._keys.declared}:
+            self._keys.declare(name, False)
 
     def give(self, *given: GivenLabel) -> set[int]:
         """Save labels; return the clips that were skipped since the table has changed meanwhile."""
-        with self._lock:
-            self._refresh()
+        with self._lock, self._journal.recording():
             labels = {one.clip: one.label and self._spelling(one.label) for one in given}
             renamed = self._former_classes - self._keys.by_class().keys()
             valid = {clip: label for clip, label in labels.items() if label not in renamed}
@@ -114,9 +127,7 @@ class Labelling:
             stored = self._source.write_labels(valid, before)
             self._digest = digest_if_present(self._source.table)
             outdated = {clip for clip, label in labels.items() if stored.get(clip, "") != label}
-            # A class keeps its button and its key even if no clip has it any more.
-            for name in self._keys.by_class().keys() - {*stored.values(), *self._keys.declared}:
-                self._keys.declare(name, False)
+            self._keep_classes(stored)
             for one in given:
                 if one.was_typo and one.before:
                     self._keys.declare(one.before, None)
@@ -144,13 +155,13 @@ class Labelling:
             raise BadRequest(f"In a table, '{name}' means a missing value. Choose another name.")
         return {class_key(one): one for one in classes}.get(class_key(name), name)
 
-    def _use(self, labels: dict[int, str], is_own_edit: bool = True) -> None:
+    def _use(self, labels: dict[int, str]) -> None:
         """Adopt the table's labels. Their spelling overrides that of classes added on the page."""
         spellings = {class_key(name): name for name in {*labels.values()}}
         for name in [*self._keys.declared]:
             if spellings.get(class_key(name), name) != name:
                 self._keys.declare(name, None)
-        follow_table(self._source.table, {*labels.values()}, is_own_edit)
+        follow_table(self._source.table, {*labels.values()}, is_own_edit=True)
         self._keys.use(labels.values())
         if labels != self._labels:
             self._labels = labels
@@ -187,14 +198,14 @@ class Labelling:
     def state(self) -> dict[str, Any]:
         """Return the session's state, which the browser polls. For speed, it omits the labels."""
         with self._lock:
-            self._refresh()
-            labels, revision, keys = self._labels, self._revision, self._keys.by_class()
+            labels, revision, keys = self._refresh(), self._revision, self._keys.by_class()
         last = self._last
         first = {} if labels == self._labels_at_start else self._first
         return {
             "revision": revision,
             "classes": [*keys],
             "keys": [*keys.values()],
+            "excluded": self._source.excluded,
             "doubt": self._doubt(labels),
             "guesses": last.answers,
             "next": last.next,
@@ -222,6 +233,8 @@ class Labelling:
 
 def describe_damage(clip: Path) -> str:
     """Return the damage that a clip's packet index shows, or "". Decoding would stall the page."""
+    if not clip.exists():
+        return f"{clip} was renamed, moved or deleted. Skip it, or restart the command."
     try:
         index = read_index(clip)
     except UnreadableVideoError as error:
@@ -284,6 +297,7 @@ def label_handlers(labelling: Labelling, title: str) -> dict[str, Handler]:
         return handle
 
     return {
+        **labelling.journal_handlers,
         "GET ": page,
         "GET state": clips,
         "GET labels": lambda: as_json(labelling.snapshot()),

@@ -1,7 +1,7 @@
 """The folder of clips that the labelling interface shows, and its table."""
 
 import logging
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -20,12 +20,13 @@ from pipelines.labs.datasets.class_folders import (
     check_is_not_above,
     is_generic_name,
 )
-from pipelines.labs.datasets.clip_record import read_record
+from pipelines.labs.datasets.clip_record import location_of, path_of_record, read_record
 from pipelines.labs.datasets.csv_adapter import annotated_recordings, table_path
 from pipelines.labs.datasets.follow_clips import FollowedTable
 from pipelines.labs.datasets.manual_labels import prepare_table, set_labels
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.labelling.active_learning import Described
+from pipelines.labs.labelling.journal import Journal
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.settings.datasets import CsvOptions
 from pipelines.settings.values import MOTION_HEIGHT
@@ -72,6 +73,22 @@ class ClipFolder:
         in_table = (clip for clip in self._groups if (root / clip).is_file())
         self._paths = sorted({*files, *in_table, *pool})
         self.clips = [Clip(pool.get(path, path), root / path) for path in self._paths]
+        record = read_record(root, self.table, path_of_record(root, self.table))
+        self._ever_listed = {clip.path for clip in record.clips if clip.is_excluded}
+        self.excluded: list[int] = []  # The clips whose rows the user has deleted.
+        # With the size, no label is restored to another video that has taken over a name.
+        self._keys = [f"{path}\t{(root / path).lstat().st_size}" for path in self._paths]
+
+    def open_journal(self, read_labels: Callable[[], Mapping[int, str]]) -> Journal:
+        def read() -> dict[str, str]:
+            labels = read_labels()
+            return {key: labels.get(number, "") for number, key in enumerate(self._keys)}
+
+        def write(lost: Mapping[str, str]) -> None:
+            labels = {number: lost[key] for number, key in enumerate(self._keys) if key in lost}
+            self.write_labels(labels, {})
+
+        return Journal(self.table, location_of(self._root, self.table), read, write, absent=None)
 
     def _keep_table(self, pools: Sequence[Path]) -> None:
         """Create or update a generated table as training does; leave a user's own table alone."""
@@ -120,9 +137,17 @@ class ClipFolder:
         return has_pool or "" in labels
 
     def read_labels(self) -> dict[int, str]:
+        if not self.table.exists():
+            raise DatasetError(
+                f"{self.table} was deleted or moved. Put it back, or run the command again, which "
+                "offers to restore the labels that were saved here."
+            )
         return self._labels_in(read_annotations(self._root, self.table).by_clip())
 
     def _labels_in(self, rows: Rows) -> dict[int, str]:
+        self._ever_listed.update(rows)
+        unlisted = self._ever_listed - rows.keys()
+        self.excluded = [number for number, path in enumerate(self._paths) if path in unlisted]
         return {
             number: rows[path]["label"]
             for number, path in enumerate(self._paths)

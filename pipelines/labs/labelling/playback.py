@@ -10,11 +10,11 @@ import numpy as np
 from scipy.sparse.csgraph import minimum_spanning_tree
 
 from pipelines.io.errors import DatasetError
-from pipelines.labs.labelling.sprite_sheets import LAYOUTS, MAX_FPS, SpriteSheets, sheet_times
+from pipelines.labs.labelling.sprite_sheets import LAYOUTS, SpriteSheets, sheet_times
 from pipelines.labs.tracks.aligned_tracks import AlignedTracks, read_aligned_tracks
 from pipelines.labs.tracks.keypoint_survey import median_distances, survey_keypoints
 from pipelines.labs.tracks.keypoints import NO_KEYPOINTS, Poses, allowing_all_nan
-from pipelines.labs.tracks.recording_times import read_timeline
+from pipelines.labs.tracks.recording_times import read_timeline, recording_times
 from pipelines.labs.tracks.track_files import find_track_files
 from pipelines.video.tracker_names import is_track_file
 
@@ -24,14 +24,14 @@ log = logging.getLogger(__name__)
 class Playback:
     def __init__(self, path: Path) -> None:
         timeline = read_timeline(path)
-        self.seconds, self.fps = timeline.seconds, min(timeline.fps, MAX_FPS)
+        self.seconds, self._times = timeline.seconds, recording_times(path)
         self._gaps = [*timeline.gaps]
         if timeline.missing_seconds:
             self._gaps.append((self.seconds, self.seconds + timeline.missing_seconds))
         self.sheets = (
             []
             if is_track_file(path)
-            else [SpriteSheets(path, self.fps, layout) for layout in LAYOUTS]
+            else [SpriteSheets(path, self._times, layout) for layout in LAYOUTS]
         )
         self._tracks = None
         try:
@@ -42,10 +42,12 @@ class Playback:
             log.warning("Tracks are not used: %s", error)
 
     def describe(self) -> dict[str, object]:
-        tracks = self._tracks
+        tracks, (starts, fps) = self._tracks, self._times
+        is_constant = np.array_equal(starts, np.arange(len(starts)) / fps)
         return {
             "seconds": self.seconds,
-            "fps": self.fps,
+            "fps": fps,
+            "frameStarts": None if is_constant else starts.round(9).tolist(),
             "gaps": [{"start": start, "end": end} for start, end in self._gaps],
             "animals": tracks.subjects if tracks else (),
             "skeleton": _describe_skeleton(tracks.poses) if tracks and tracks.poses else None,
@@ -60,7 +62,7 @@ class Playback:
         """
         if not self._tracks:
             return []
-        times = sheet_times(self.fps, LAYOUTS[layout], doublings, number)
+        times = sheet_times(self._times, LAYOUTS[layout], doublings, number)
         if poses := self._tracks.poses:
             positions = poses.points[:, (np.searchsorted(poses.times, times) - 1).clip(0)].astype(
                 float

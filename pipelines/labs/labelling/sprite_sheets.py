@@ -13,8 +13,8 @@ import numpy as np
 from pipelines.io.arrays import DoubleArray
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.video.decoding import FrameArray, VideoReader, resized
+from pipelines.video.frame_times import FrameTimes
 
-MAX_FPS = 30.0
 QUALITY = 80
 # Sheets cached in memory, about 1 MB each.
 MAX_SHEETS = 40
@@ -31,13 +31,14 @@ class Layout(NamedTuple):
 LAYOUTS = Layout(50, 10, 360), Layout(4, 2, None)
 
 
-def sheet_times(fps: float, layout: Layout, doublings: int, number: int) -> DoubleArray:
+def sheet_times(times: FrameTimes, layout: Layout, doublings: int, number: int) -> DoubleArray:
     """Return the time of each frame of a sprite sheet, in seconds.
 
     Each time is a quarter of a frame after the frame's start, so that a rounded timestamp can't
     select the previous frame.
     """
-    return ((number * layout.num_frames + np.arange(layout.num_frames)) * 2**doublings + 0.25) / fps
+    frames = (number * layout.num_frames + np.arange(layout.num_frames)) * 2**doublings
+    return np.array([0.75 * times.seconds(i) + 0.25 * times.seconds(i + 1) for i in frames])
 
 
 class _Frame(NamedTuple):
@@ -54,10 +55,10 @@ def _decode_from(path: Path, short_side_px: int | None, start: float) -> Iterato
 
 
 class SpriteSheets:
-    """Sheets with `fps` frames per second. Each doubling of speed doubles the frame spacing."""
+    """Sheets of the frames at `times`. Each doubling of speed doubles the frame spacing."""
 
-    def __init__(self, path: Path, fps: float, layout: Layout) -> None:
-        self._path, self._fps, self._layout = path, fps, layout
+    def __init__(self, path: Path, times: FrameTimes, layout: Layout) -> None:
+        self._path, self._times, self._layout = path, times, layout
         self._lock = threading.Lock()
         self._coming: Iterator[_Frame] = iter(())
         self._next: _Frame | None = None
@@ -76,7 +77,7 @@ class SpriteSheets:
             return self._cached[key]
 
     def _sheet(self, doublings: int, number: int) -> bytes:
-        times = sheet_times(self._fps, self._layout, doublings, number)
+        times = sheet_times(self._times, self._layout, doublings, number)
         num_frames, num_columns, short_side_px = self._layout
         if self._follows != (doublings, number):
             self._coming = _decode_from(self._path, short_side_px, float(times[0]))

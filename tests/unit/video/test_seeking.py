@@ -9,6 +9,7 @@ from PIL import Image
 from pipelines.labs.events.event_volumes import event_volume
 from pipelines.labs.labelling.sprite_sheets import LAYOUTS, SpriteSheets
 from pipelines.video.film_strip import NUM_FRAMES, film_strip, still
+from pipelines.video.frame_times import frame_times
 from pipelines.video.timeline import read_video_timeline
 from tests.films import write_moving_square
 from tests.numbered_videos import FPS, SIZE, number_in, write_numbered
@@ -17,7 +18,7 @@ from tests.numbered_videos import FPS, SIZE, number_in, write_numbered
 def test_the_editor_and_previews_show_the_frames_of_their_times(tmp_path):
     path = write_numbered(tmp_path / "a.ts", "h264", range(150), gop_size=60)
 
-    sheet = SpriteSheets(path, FPS, LAYOUTS[1]).sheet(0, 28 // LAYOUTS[1].num_frames)
+    sheet = SpriteSheets(path, frame_times(path), LAYOUTS[1]).sheet(0, 28 // LAYOUTS[1].num_frames)
 
     assert number_in(np.array(Image.open(io.BytesIO(sheet)))) == 28
     assert number_in(still(path, SIZE[0], 129.9 / FPS)) == 130

@@ -27,6 +27,7 @@ from pipelines.labs.labelling.sprite_sheets import LAYOUTS, SpriteSheets
 from pipelines.labs.studies.event_labels import Entry, EventTable
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.datasets.generate_demo import write_video
+from pipelines.video.frame_times import frame_times
 from tests.editor import EditorPage
 from tests.numbered_videos import SIZE, number_in, write_numbered
 from tests.unit.labs.labelling.conftest import write_clip
@@ -239,7 +240,7 @@ def test_a_second_tab_must_reload_only_for_a_recording_that_has_changed(editor):
 def test_a_sheet_has_the_frames_whose_times_are_saved(doublings):
     video = write_numbered(Path("a.mkv"), "h264", range(130), fps=30)
 
-    sheet = SpriteSheets(video, 30, LAYOUTS[1]).sheet(doublings, 3)
+    sheet = SpriteSheets(video, frame_times(video), LAYOUTS[1]).sheet(doublings, 3)
 
     pixels = np.array(Image.open(io.BytesIO(sheet)))
     cells = [pixels[row * SIZE[0] :, column * SIZE[1] :] for row in (0, 1) for column in (0, 1)]

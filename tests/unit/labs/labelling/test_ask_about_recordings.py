@@ -88,6 +88,22 @@ def test_answers_about_unannotated_video_become_training_data(args, served):
         assert page.inner_text("#counts").startswith("1 yes and 1 no")
         assert "broken.avi" in page.inner_text("#skipped")
 
+        # A text editor saves an older copy.
+        answers = read_answers(asking.table)
+        asking.table.write_text(asking.table.read_text().splitlines()[0])
+        with page.expect_navigation():
+            page.click("#restore")
+        assert read_answers(asking.table) == answers
+        # The second click of a double click undoes nothing, even if the first one is saved by then.
+        page.wait_for_selector("[value=undo][aria-disabled=false]")
+        page.evaluate("""() => {
+            const click = new MouseEvent("click", {detail: 2, bubbles: true});
+            lastClickMs = click.timeStamp;
+            document.querySelector("[value=undo]").dispatchEvent(click);
+        }""")
+        settle(page)
+        assert read_answers(asking.table) == answers
+
     recordings = annotated_recordings(CsvOptions(root=args[1].root, fully_marked=True))
     new = recordings[-1]
     (event, is_yes), *_ = new.answers

@@ -89,7 +89,8 @@ def press(page, key):
 
 def add_class(page, name):
     page.fill("#new input", name)
-    page.keyboard.press("Enter")
+    for key in ("Enter", "Escape"):
+        page.keyboard.press(key)
     settle(page)
 
 
@@ -260,6 +261,106 @@ def test_a_typo_is_corrected_and_an_unused_class_removed(labelling, table, open_
 
     assert labels_in(table) == {"0.avi": "right", "1.avi": "right"}
     assert page.locator("#classes .class").count() == 1
+
+
+def test_labels_that_an_older_copy_overwrites_are_offered_back(labelling, table, open_page):
+    labelling.give(GivenLabel(0, "down"))
+    older, page = table.read_text(), open_page(labelling)
+    lost, corrected = (press(page, "1") for _ in range(2))
+    labelling.give(GivenLabel(0, "right"))
+
+    table.write_text(older.replace(f"{corrected},", f"{corrected},down"))
+    page.wait_for_selector(f"#lost:has-text('{lost}')")
+    page = open_page(Labelling(ClipFolder(table.parent)))  # The offer outlasts a restart.
+    with page.expect_navigation():
+        page.click("#restore")
+    assert labels_in(table) == {"0.avi": "right", lost: "right", corrected: "down"}
+
+    table.write_text(table.read_text().replace("0.avi,right", "0.avi,"))
+    page.click("#discard")
+    page.wait_for_selector("#lost", state="hidden")
+    assert page.evaluate("answered('lost')") == []
+    assert "0.avi" not in labels_in(table)
+
+
+def test_a_linked_table_is_written_once_it_is_writable(labelling, table, open_page):
+    shared = table.rename(table.with_name("shared.txt"))
+    table.symlink_to(shared)
+    shared.chmod(0o444)
+    page = open_page(labelling)
+
+    clip = press(page, "1")
+    assert "read-only" in page.inner_text("#unsaved")
+    shared.chmod(0o644)
+    page.click("#retry")
+    page.wait_for_function("() => !saves.numPending")
+
+    assert labels_in(shared) == {clip: "right"}
+
+
+def test_keyboard_focus_stays_on_the_field_and_on_a_class(labelling, table, open_page):
+    predict(labelling, "right")
+    page = open_page(labelling)
+    seen_clip(page)
+    page.focus("#new input")
+    page.keyboard.type("hop\nrun 12\n\n")
+    page.wait_for_selector("#classes .class[value='run 12']")
+    expected = {press(page, "4"): "run 12"}
+
+    page.focus("#classes .class[value=hop]")
+    expected |= {press(page, "Enter"): "hop" for _ in range(2)}
+
+    assert labels_in(table) == expected
+
+
+@pytest.mark.parametrize("correction", ["down", "hop"])
+def test_a_key_stays_when_its_only_clip_is_corrected(labelling, table, open_page, correction):
+    labelling.give(GivenLabel(0, "right"))
+    page = open_page(labelling)
+    seen_clip(page)
+
+    table.write_text(table.read_text().replace("right", correction))
+    page.wait_for_function(f"() => state.labels[0] === '{correction}'")
+    add_class(page, "run")
+
+    clip = press(page, "1")
+    assert labels_in(table) == {"0.avi": correction, clip: "right"}
+
+
+@pytest.mark.parametrize("is_user_written", [False, True])
+def test_an_excluded_clip_is_not_offered(table, open_page, is_user_written):
+    if is_user_written:
+        table.write_text("video,label\n" + "".join(f"{number}.avi,\n" for number in range(8)))
+    page = open_page(Labelling(ClipFolder(table.parent)))
+    clip = seen_clip(page)
+
+    lines = table.read_text().splitlines(keepends=True)
+    table.write_text("".join(line for line in lines if not line.startswith(clip)))
+    page.wait_for_selector("#progress:has-text('of 7')")
+    assert clip not in [press(page, key) for key in ("ArrowLeft", "ArrowRight")]
+
+    ClipFolder(table.parent)
+    page = open_page(Labelling(ClipFolder(table.parent)))
+    assert seen_clip(page) != clip
+    assert clip not in page.inner_text("#list")
+    add_class(page, "hop")
+    page.select_option("#filter", "excluded")
+    assert press(page, "1") == clip
+    assert labels_in(table) == {clip: "hop"}
+
+
+def test_missing_things_are_explained(labelling, table, open_page):
+    page = open_page(labelling)
+    other = "1.avi" if seen_clip(page) == "0.avi" else "0.avi"
+    table.with_name(other).rename(table.with_name("moved.avi"))
+    page.click(f"#list button:has-text('{other}')")
+    assert "renamed" in page.inner_text("#notice:not(:empty)")
+
+    page.fill("#search", "zebra")
+    assert "zebra" in page.inner_text("#empty")
+
+    table.unlink()
+    assert "deleted" in page.inner_text("#trouble:visible")
 
 
 def test_a_corrected_test_clip_stays_one(table, open_page):

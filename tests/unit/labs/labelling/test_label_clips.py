@@ -188,7 +188,7 @@ def test_a_class_that_is_renamed_in_the_table_passes_on_its_key(folder, is_resta
     labelling, table = Labelling(ClipFolder(folder)), folder / "annotations.csv"
     for name in ("hug", "bow", "nod"):
         labelling.add_class(name)
-    labelling.give(GivenLabel(0, "hug"), GivenLabel(1, "bow"))
+    labelling.give(GivenLabel(0, "hug"), GivenLabel(1, "bow"), GivenLabel(2, "hug"))
     labelling.give(GivenLabel(1, "", "bow"))
 
     table.write_text(table.read_text().replace("hug", "embrace"))
@@ -200,7 +200,7 @@ def test_a_class_that_is_renamed_in_the_table_passes_on_its_key(folder, is_resta
 
 def test_classes_that_are_renamed_together_keep_their_keys(folder):
     labelling, table = Labelling(ClipFolder(folder)), folder / "annotations.csv"
-    for clip, name in enumerate(("walk", "run")):
+    for clip, name in enumerate(("walk", "run") * 2):
         labelling.give(GivenLabel(clip, name))
 
     table.write_text(table.read_text().replace("walk", "walking").replace("run", "running"))
@@ -210,13 +210,13 @@ def test_classes_that_are_renamed_together_keep_their_keys(folder):
 
 def test_a_pending_label_does_not_revive_a_renamed_class(folder):
     labelling, table = Labelling(ClipFolder(folder)), folder / "annotations.csv"
-    labelling.give(GivenLabel(0, "hug"))
+    labelling.give(GivenLabel(0, "hug"), GivenLabel(3, "hug"))
     table.write_text(table.read_text().replace("hug", "embrace"))
 
     with pytest.raises(OutdatedEditError, match="hug"):
         labelling.give(GivenLabel(1, "hug"))
     assert labelling.give(GivenLabel(1, "hug"), GivenLabel(2, "bow")) == {1}
-    assert labels_in(table) == {"0.avi": "embrace", "2.avi": "bow"}
+    assert labels_in(table) == {"0.avi": "embrace", "2.avi": "bow", "3.avi": "embrace"}
     labelling.add_class("hug")
     assert not labelling.give(GivenLabel(1, "hug"))
 

@@ -1,0 +1,99 @@
+"""A hidden journal of the labels that the pages have saved, to restore those that get lost.
+
+They get lost when another program, such as a text editor, saves an older copy of their table.
+"""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+from werkzeug.wrappers import Response
+
+from pipelines.io.atomic import sibling, write_bytes
+from pipelines.io.errors import PipelineError
+from pipelines.io.file_identity import digest_of
+from pipelines.labs.labelling.local_server import Handler, as_json, decoded
+
+
+class _Stored(msgspec.Struct):
+    histories: dict[str, list[str]] = {}  # Each key's values, oldest first; "" is no value.
+    format: int = 0
+
+
+class Journal(NamedTuple):
+    """The saved values of a table, by key. The page shows a key up to its first tab."""
+
+    table: Path
+    scope: str  # The part of the table that `read` covers, such as one recording.
+    read: Callable[[], Mapping[str, str]]
+    write: Callable[[Mapping[str, str]], object]
+    prefix: str = ""  # The page shows it before each key.
+    absent: str | None = ""  # The value of a key that `read` omits; None if it can't be restored.
+
+    @contextmanager
+    def recording(self) -> Iterator[None]:
+        """Record the changes that the block makes to the table."""
+        before = self.read()
+        yield
+        after, histories = self.read(), self._load()
+        for key, _ in before.items() ^ after.items():
+            histories[key] = [*histories.get(key, ()), before.get(key, ""), after.get(key, "")]
+        self._store(histories)
+
+    def find_lost(self) -> dict[str, str]:
+        """Return the saved values that are gone or set back. Any other value is a correction."""
+        histories = self._load()
+        current = self.read() if histories else {}
+        return {
+            key: history[-1]
+            for key, history in histories.items()
+            if current.get(key, self.absent) in {"", *history} - {history[-1]}
+        }
+
+    def resolve(self, keys: set[str], should_restore: bool) -> None:
+        lost = {key: value for key, value in self.find_lost().items() if self.prefix + key in keys}
+        if lost and should_restore:
+            self.write(lost)
+        elif lost:
+            self._store({key: values for key, values in self._load().items() if key not in lost})
+
+    @property
+    def _path(self) -> Path:
+        folder = sibling(self.table, f".{self.table.name}.saved")
+        return folder / digest_of(ascii(self.scope).encode())[:16]
+
+    def _load(self) -> dict[str, list[str]]:
+        with suppress(OSError, msgspec.DecodeError):
+            return msgspec.json.decode(self._path.read_bytes(), type=_Stored).histories
+        return {}
+
+    def _store(self, histories: dict[str, list[str]]) -> None:
+        with suppress(OSError, PipelineError):  # The page must not call a saved label unsaved.
+            write_bytes(self._path, msgspec.json.encode(_Stored(histories)))
+
+
+class _Decision(msgspec.Struct, forbid_unknown_fields=True):
+    keys: set[str]
+    should_restore: bool
+
+
+def journal_handlers(
+    list_journals: Callable[[], Sequence[Journal]], lock: AbstractContextManager[object]
+) -> dict[str, Handler]:
+    """Return the routes that lost_changes.js uses to offer lost labels back."""
+
+    def list_lost() -> Response:
+        with lock:
+            journals = list_journals()
+            return as_json([part.prefix + key for part in journals for key in part.find_lost()])
+
+    def resolve(sent: bytes) -> Response:
+        decision = decoded(sent, _Decision)
+        with lock:
+            for journal in list_journals():
+                journal.resolve(decision.keys, decision.should_restore)
+        return list_lost()
+
+    return {"GET lost": list_lost, "POST lost": resolve}

@@ -30,7 +30,7 @@ from pipelines.video.datasets.splits import describe_untrained_classes
 from pipelines.video.probed_files import Problem, read_problems
 
 NUM_EXAMPLES = 5
-MAX_MISTAKES = 200  # Each preview takes about 25 kB.
+MAX_MISTAKES = 200  # Each preview takes about 45 kB.
 MAX_MATRIX_CLASSES = 120
 NUM_WORST_CLASSES = 14
 NUM_MOTION = 3
@@ -160,7 +160,6 @@ def answer(
 
 def mistakes(predictions: pd.DataFrame, clips: Clips) -> dict[str, object]:
     classes, rows = findings.confusion_rows(predictions)
-    matrix = {"classes": classes, "rows": rows}
     errors = findings.errors_by_confidence(predictions)
     table = [
         {
@@ -172,7 +171,9 @@ def mistakes(predictions: pd.DataFrame, clips: Clips) -> dict[str, object]:
         for row in errors.to_dict("records")
     ]
     return {
-        "matrix": matrix if len(classes) <= MAX_MATRIX_CLASSES else None,
+        "matrix": {"classes": classes, "rows": rows}
+        if len(classes) <= MAX_MATRIX_CLASSES
+        else None,
         "wrong": shown(errors.head(MAX_MISTAKES), clips),
         "num_errors": len(table),
         "errors_csv": csv_bytes([*table[0]], table) if table else b"",

@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from pipelines.features.reports.clips import rendered
+from pipelines.features.reports.short_paths import SharedPaths
 from pipelines.io.atomic import write_text
 from pipelines.io.colours import assign_colours
 from pipelines.io.command import Arguments, Output, log, run
@@ -73,6 +74,7 @@ def main(args: BuildRecordingPage) -> None:
     classes, reviewed = classes_of(tested), read_reviewed(args.tested)
     by_name = sorted(tested, key=lambda recording: natural_order(recording.path))
     shown = by_name[:: -(-len(tested) // MAX_RECORDINGS)]
+    paths = SharedPaths(recording.path for recording in tested)
     units = units_of(tested, args.cells, args.independent, args.folds)
     on_units = [*filter(None, [units.describe_assumption(), describe_leakage(tested, units)])]
     agreement = metrics.agreement(tallies := tallies_of(tested, units))
@@ -91,7 +93,6 @@ def main(args: BuildRecordingPage) -> None:
         "on_units": on_units,
         "network_summary": network_summary(*variants) if args.fast_tested else "",
         "target": args.target,
-        "classes": classes,
         "metrics": agreement,
         "has_annotated_intervals": _has_annotated_intervals(tested, reviewed),
         "minutes": count_minutes(tested),
@@ -115,7 +116,7 @@ def main(args: BuildRecordingPage) -> None:
         "totals": render_totals(pair_totals(validation.pairs), units, "detected minus annotated"),
         "budgets": budgets(tested, classes),
         **shared_parts(
-            [timeline(args.root, recording) for recording in shown],
+            [timeline(args.root, row)._replace(name=paths.name(row.path)) for row in shown],
             assign_colours(classes),
             sorted(classes, key=natural_order),
         ),
@@ -123,7 +124,7 @@ def main(args: BuildRecordingPage) -> None:
         "tracks": track_stills(
             args.root, [recording.path for recording in shown], track_use.landmarks
         ),
-        "mistakes": mistakes(args.root, tested),
+        "mistakes": [m | {"where": paths.rewrite(m["where"])} for m in mistakes(args.root, tested)],
     }
     write_text(args.out, rendered(TEMPLATES / "recordings.html", content))
     log.info("%s: %.1f MB", args.out, args.out.stat().st_size / 1e6)

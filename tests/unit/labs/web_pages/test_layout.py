@@ -116,7 +116,9 @@ def write_recording_reports():
     Path("find.html").write_text(detections_report("a", Detections(searched, BEHAVIOURS)), "utf-8")
 
     tested = [
-        tested_recordings.Tested(name, SECONDS, name, true, [(0, SECONDS)], detected[name])
+        tested_recordings.Tested(
+            str(Path(name).resolve()), SECONDS, name, true, [(0, SECONDS)], detected[name]
+        )
         for name in sorted(RECORDINGS)
     ]
     write_tested(Path("tested.parquet"), tested, encode_records(TrackUse(), [], [], []))
@@ -260,5 +262,6 @@ def test_reports_show_no_exponent_backtick_private_folder_or_lead_of_zero(open_r
     assert not re.search(r"\de-\d", open_report("budget").inner_text("body"))
     assert open_report("find").locator(".note code").first.inner_text() == "motion label"
     assert "<b>" in open_report("find").inner_text("body")
-    assert folder.name not in open_report("search").inner_text("body")
+    for name in ("search", "recordings"):
+        assert folder.name not in open_report(name).inner_text("body")
     assert " 0.0 " not in open_report("table5").inner_text("body")

@@ -124,7 +124,7 @@ def main(args: BuildRecordingPage) -> None:
         "tracks": track_stills(
             args.root, [recording.path for recording in shown], track_use.landmarks
         ),
-        "mistakes": [m | {"where": paths.rewrite(m["where"])} for m in mistakes(args.root, tested)],
+        "mistakes": mistakes(args.root, tested, paths),
     }
     write_text(args.out, rendered(TEMPLATES / "recordings.html", content))
     log.info("%s: %.1f MB", args.out, args.out.stat().st_size / 1e6)
@@ -246,7 +246,7 @@ def timeline(root: Path, recording: Tested) -> Timeline:
     return Timeline(recording.path, root / recording.path, recording.seconds, lanes)
 
 
-def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:
+def mistakes(root: Path, tested: Sequence[Tested], paths: SharedPaths) -> list[dict[str, str]]:
     """Return previews of the longest false negatives and false positives."""
     missed, false_positives = [], []
     for recording in tested:
@@ -276,7 +276,7 @@ def mistakes(root: Path, tested: Sequence[Tested]) -> list[dict[str, str]]:
         for kind in (missed, false_positives)
         for mistake in nlargest(MAX_MISTAKES // 2, kind, lambda row: row[1].end - row[1].start)
     ]
-    return [film(root / path, path, event, caption) for path, event, caption in shown]
+    return [film(root / path, paths.name(path), event, caption) for path, event, caption in shown]
 
 
 def _instead(event: Event, detected: Sequence[Event]) -> str:

@@ -81,15 +81,6 @@ def wrap(text: str, room_px: float) -> list[str]:
     return next((lines for lines in wrappings if max(map(text_width_px, lines)) <= room_px), [text])
 
 
-def tick_text(tick: float) -> str:
-    """Format a tick without an exponent.
-
-    >>> tick_text(3 * 1e-05), tick_text(2e6), tick_text(0)
-    ('0.00003', '2000000', '0')
-    """
-    return f"{tick:.10f}".rstrip("0").removesuffix(".")
-
-
 def choose_ticks(values: Sequence[float]) -> list[float]:
     """Return up to seven round numbers that span the values.
 

@@ -2,25 +2,20 @@
 
 import math
 from collections.abc import Mapping, Sequence
+from functools import partial
+
+import numpy as np
 
 from pipelines.features.reports.short_paths import shorten_names
 from pipelines.io.colours import assign_colours
 from pipelines.labs.annotations.skipped import name_animal
 from pipelines.labs.observations.totals import MEASURES, PairedTotal, TotalAgreement
-from pipelines.labs.web_pages.svg import (
-    GREY,
-    INK,
-    LINE_PX,
-    WIDTH_PX,
-    Figure,
-    choose_ticks,
-    tick_text,
-    wrap,
-)
+from pipelines.labs.web_pages.svg import GREY, INK, LINE_PX, WIDTH_PX, Figure, choose_ticks, wrap
 
 ROW_PX, COLUMN_PX = 220, WIDTH_PX // len(MEASURES)
 AXES_WIDTH_PX, AXES_HEIGHT_PX = COLUMN_PX - 85, ROW_PX - 85
 UNITS = {"total": "s", "events": "bouts", "mean_duration": "s"}
+tick_text = partial(np.format_float_positional, precision=10, trim="-")
 
 
 class Axes:

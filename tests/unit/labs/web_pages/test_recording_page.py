@@ -1,5 +1,6 @@
 from pathlib import Path
 
+from pipelines.features.reports.short_paths import SharedPaths
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.events import tested_recordings
 from pipelines.labs.events.decoding import DetectedEvent
@@ -16,7 +17,7 @@ def recording(name, true, detected, annotated=(0, 60)):
 def test_a_false_positive_is_listed_although_it_touches_an_event():
     tested = recording("a", [(1, 3, "kick")], [(1, 2.8, "kick"), (2.8, 8, "hug"), (20, 21, "kick")])
 
-    assert [row["what"] for row in mistakes(Path(), [tested])] == [
+    assert [row["what"] for row in mistakes(Path(), [tested], SharedPaths([]))] == [
         "hug, false positive",
         "kick, false positive",
     ]

@@ -2,12 +2,13 @@
 
 import argparse
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
 from pipelines.cli.arguments import add_tiers, print_line
 from pipelines.cli.train import check_folders, configured_folders, read_dataset_options
-from pipelines.io.errors import ConfigError, as_command, listed, warn_of_unused
+from pipelines.io.errors import ConfigError, DatasetError, as_command, listed, warn_of_unused
 from pipelines.io.system import command_line
 from pipelines.io.written_files import RECORDS
 from pipelines.labs.inference.paths import video_paths
@@ -203,6 +204,8 @@ def _annotate(path: Path, options: CsvOptions, is_blind: bool) -> NoReturn:
     if sidecar and (sidecar.search or table.name != USUAL_TABLE):
         _review(table, (), is_blind, within=path)
     playlist = open_annotations(path, options)
+    if options.annotations != USUAL_TABLE and not table.exists():
+        _inherit_classes(table, options)
     tables = listed(sorted({str(item.table.path) for item in playlist.items}), 3)
     opening = f"Events go to {tables}. Training needs at least two annotated recordings."
     if path.is_dir():
@@ -211,6 +214,25 @@ def _annotate(path: Path, options: CsvOptions, is_blind: bool) -> NoReturn:
     if not table.resolve().is_relative_to(Path(options.root).resolve()):
         closing += f"\nThat reads {table} only if the dataset's setting `annotations` names it."
     _serve(playlist, path.resolve().name, opening, closing, is_blind)
+
+
+def _inherit_classes(table: Path, options: CsvOptions) -> None:
+    """Offer the study's classes in a new table, such as a second annotator's."""
+    from msgspec.structs import replace
+
+    from pipelines.labs.annotations.timed_events import NOTHING
+    from pipelines.labs.datasets.class_shortcuts import ClassKeys
+    from pipelines.labs.datasets.csv_adapter import annotated_recordings
+    from pipelines.labs.studies.annotation_files import USUAL_TABLE
+
+    keys = ClassKeys(table, [NOTHING], recent=RECENT_KEYS)
+    with suppress(ConfigError, DatasetError):  # A new table needs no other to be readable.
+        usual = replace(options, annotations=USUAL_TABLE)
+        recordings = [] if keys.declared else annotated_recordings(usual)
+        events = [event for recording in recordings for event in recording.events]
+        states = {event.label for event in events if event.start < event.end}
+        for name in sorted({event.label for event in events}):
+            keys.declare(name, is_point=name not in states)
 
 
 def _review(

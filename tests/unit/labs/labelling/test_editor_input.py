@@ -10,8 +10,9 @@ from pipelines.labs.labelling.review import open_review
 from pipelines.labs.studies.event_labels import EventTable
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.frame_times import frame_times
+from tests.editor import EditorPage
 from tests.numbered_videos import write_numbered
-from tests.searches import searched, write_search
+from tests.searches import motion, searched, write_search
 from tests.unit.labs.labelling.conftest import write_clip
 
 pytestmark = pytest.mark.slow
@@ -171,6 +172,18 @@ def test_a_class_keeps_its_key_when_its_only_event_is_corrected(editor):
     page.add_class("run")
 
     assert [*map(page.key_of, ("dig", "run"))] == ["3", "4"]
+
+
+def test_a_second_annotator_gets_the_classes_but_no_events(tab, served):
+    TABLE.write_text(f"{HEADER}\nday.avi,9,10,sit\nday.avi,5,5,call\n")
+    page = EditorPage(tab, served(motion("label cam1 --table ben.csv --as recordings")))
+    sit, call = map(page.key_of, ("sit", "call"))
+
+    page.press(sit, "ArrowRight", sit, call)
+    tab.goto("about:blank")
+
+    events = EventTable(Path("ben.csv"), TABLE.parent).read(VIDEO)
+    assert events == [Event(0, 2, "sit"), Event(2, 2, "call")]
 
 
 def test_the_hint_leaves_room_for_the_buttons(editor):

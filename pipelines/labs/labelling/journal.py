@@ -11,9 +11,10 @@ from typing import NamedTuple
 import msgspec
 from werkzeug.wrappers import Response
 
-from pipelines.io.atomic import sibling, write_bytes
+from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import PipelineError
 from pipelines.io.file_identity import digest_of
+from pipelines.io.written_files import RECORDS
 from pipelines.labs.labelling.local_server import Handler, as_json, decoded
 
 
@@ -61,8 +62,8 @@ class Journal(NamedTuple):
 
     @property
     def _path(self) -> Path:
-        folder = sibling(self.table, f".{self.table.name}.saved")
-        return folder / digest_of(ascii(self.scope).encode())[:16]
+        digest = digest_of(ascii([self.table.name, self.scope]).encode())
+        return self.table.parent / RECORDS / f"{digest[:16]}.journal"
 
     def _load(self) -> dict[str, list[str]]:
         with suppress(OSError, msgspec.DecodeError):

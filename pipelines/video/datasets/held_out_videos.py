@@ -26,6 +26,7 @@ GENERIC_NAME = re.compile(
     re.IGNORECASE,
 )
 NUMBERED = re.compile(rf"(?<!\d){COUNTER.pattern}$")
+TRIAL_NAME = re.compile(r"[^\W\d_]+[ _-]?\d{1,2}")  # such as fly1 or fly_01
 LENGTH_TOLERANCE_SECONDS = 0.1
 
 
@@ -92,10 +93,13 @@ def _namesakes(
     files = {(name(video), video.checksum) for video in videos}
     files -= {(name(clip), clip.checksum) for clip in clips}
     versions = Counter(stem for stem, _ in files)
-    counters = {stem for stem, count in versions.items() if count > 2 and NUMBERED.search(stem)}
     for video in videos:
-        stem = name(video)
-        if stem in by_name and stem not in counters and not GENERIC_NAME.fullmatch(stem):
+        if (stem := name(video)) not in by_name or GENERIC_NAME.fullmatch(stem):
+            continue
+        # Another day's fly1.mp4 has the clip's frame size, unlike the original of a cropped clip.
+        is_as_large = (video.height, video.width) == (by_name[stem].height, by_name[stem].width)
+        is_recurring = versions[stem] > 2 and NUMBERED.search(stem)
+        if not (is_recurring or (is_as_large and TRIAL_NAME.fullmatch(stem))):
             segments[video.path].append(video)
     for parts in segments.values():
         clip, seconds = by_name[name(parts[0])], sum(part.duration_seconds for part in parts)

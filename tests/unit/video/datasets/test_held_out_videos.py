@@ -41,6 +41,10 @@ def video(path, checksum, num_frames=12, group=None, role="unlabelled"):
     )
 
 
+def cropped(clip):
+    return replace(clip, width=clip.width - 8)
+
+
 def leaking_by_name(videos, clips, recording=""):
     """Return the ids of the leaking videos, without decoding any."""
     searched, labelled = (Videos(Path(), files, lambda _: None) for files in (videos, clips))
@@ -115,15 +119,23 @@ def test_the_original_of_a_cropped_clip_leaks_by_its_name(name, num_frames, trai
 def test_a_numbered_name_that_recurs_among_the_videos_is_a_counter(name, checksums, leaks):
     videos = [video(f"day{n}/{name}.avi", checksum) for n, checksum in enumerate(checksums)]
 
-    leaking = leaking_by_name(videos, [video(f"a/{name}.mp4", "x", role="test")])
+    leaking = leaking_by_name(videos, [cropped(video(f"a/{name}.mp4", "x", role="test"))])
 
     assert len(leaking) == (len(videos) if leaks else 0)
 
 
+@pytest.mark.parametrize("name", ["fly1", "Fly_01"])
+def test_another_days_trial_of_the_same_name_and_frame_size_is_kept(name):
+    clips = [video(f"a/{name}.mp4", "x", role="test")]
+
+    assert not leaking_by_name([video(f"day2/{name}.mp4", "y")], clips)
+
+
 def test_all_segments_of_a_cropped_clips_original_leak():
     original = segments(video("raw/mouse3.avi", "z", 300), 10)
+    clip = cropped(video("mouse3.mp4", "x", 300, role="test"))
 
-    assert len(leaking_by_name(original, [video("mouse3.mp4", "x", 300, role="test")])) == 2
+    assert len(leaking_by_name(original, [clip])) == 2
 
 
 def filmed(name, frames, fps=FPS, **annotations):

@@ -3,19 +3,23 @@
 1. `shared_footage` proposes matches from thumbnails of 16 x 16 px.
 2. Thumbnails don't show a small animal, so trials of one arena or stimulus tie. Of those clips, the
    ones remain whose mean frame, at 48 px, has the same deviations from the others as the video's.
-3. `frame_comparison` confirms each match at up to 160 px. If the frames differ a little, the
+3. `frame_comparison` confirms each match at up to 160 px. If the motion differs a little, the
    match holds only if the clip has no ties. Otherwise the difference may be another animal.
+4. An animal that stays in one place of an empty arena can't be told from an overlay. That counts
+   as a copy, unless the other clips show that the arena is empty.
 """
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from functools import cache, partial
+from itertools import takewhile
 from pathlib import Path
 from typing import NamedTuple
 
 import cv2
 import numpy as np
+from numpy.typing import NDArray
 from scipy.cluster.hierarchy import DisjointSet
 
 from pipelines.io.arrays import GrayArray, IntArray
@@ -26,6 +30,7 @@ from pipelines.video.container import VideoContainer, read_index
 from pipelines.video.frame_comparison import (
     DETAIL_PX,
     SHIFTS,
+    Comparison,
     Frames,
     Verdict,
     band_pass,
@@ -61,7 +66,7 @@ NUM_REFERENCES, MIN_DEVIATION, MIN_SHARED_DEVIATION, MEAN_FRAME_SIGMA_PX = 9, 2.
 # Return a video's thumbnails, or None if it is not to be decoded.
 ReadThumbnails = Callable[[ProbedFile], Thumbnails | None]
 
-_verdicts: dict[object, Verdict] = {}  # The trainings of one process search the same videos.
+_comparisons: dict[object, Comparison] = {}  # The trainings of one process search the same videos.
 
 
 class Videos(NamedTuple):
@@ -130,10 +135,6 @@ class _Footage(NamedTuple):
     thumbnails: Thumbnails
     is_mirrored: bool = False
 
-    @property
-    def identity(self) -> tuple[object, ...]:
-        return self.file.checksum, frames_of(self.file.video_id), self.is_mirrored
-
     def frames(self, start: float, end: float, size: tuple[int, int]) -> Frames:
         path, first = self.root / self.file.path, frames_of(self.file.video_id).start
         with reading_planned(path, self.file.size_bytes, self.file.checksum):
@@ -192,20 +193,34 @@ class _Search:
                     yield files[index].video_id, clip.file.video_id
 
     def _confirm(self, video: _Footage, clip: _Footage, match: Match) -> bool:
-        key = video.identity, clip.identity, match._replace(clip_index=0)
-        if key not in _verdicts:
-            _verdicts[key] = _compare(video, clip, match)
-        verdict = _verdicts[key]
-        if verdict == Verdict.MOTIONLESS and self._only_copies:
-            # Two clips of an empty cage look alike too, but only a copy was encoded differently.
-            return video.encoding() != clip.encoding()
+        verdict, has_motion, _ = _comparison(video, clip, match)
+        # Two clips of an empty cage look alike too, but only a copy was encoded differently.
+        if self._only_copies and not has_motion and video.encoding() == clip.encoding():
+            return False
         # A mirrored copy has no ties among its fellow trials, yet resembles each of them mirrored.
         is_tied = match.is_tied or (self._only_copies and video.is_mirrored)
-        if verdict == Verdict.NEARLY_SAME:
-            return not is_tied
-        if verdict == Verdict.ALTERED:
-            return not is_tied and has_complex_motion(clip.thumbnails)
-        return verdict != Verdict.DIFFERENT
+        if verdict == Verdict.ALTERED and (is_tied or not has_complex_motion(clip.thumbnails)):
+            return False
+        if verdict in (Verdict.SAME, Verdict.DIFFERENT):
+            return verdict == Verdict.SAME
+        return not (self._is_empty(clip, video) or (match.is_whole and self._is_empty(video, clip)))
+
+    def _is_empty(self, footage: _Footage, partner: _Footage) -> bool:
+        """Return whether similar clips only add to it: three of them, or one a moving animal."""
+        video = footage.thumbnails
+        is_as_long = abs(self._index.durations - video.duration) < DURATION_TOLERANCE_SECONDS
+        # The least similar ties are compared, since the others may be empty too.
+        matches = self._index.propose(video, is_as_long, lambda _, ties: [*ties[-NUM_CANDIDATES:]])
+        richer_clips, has_moving_animal = set(), False
+        for match in takewhile(lambda match: match.is_whole, matches):
+            clip = self._clips[match.clip_index]
+            verdict, _, only_lacks = _comparison(footage, clip, match)
+            if only_lacks:
+                richer_clips.add(clip.file.checksum)
+                has_moving_animal |= verdict != Verdict.OVERLAID and clip.file != partner.file
+            elif verdict != Verdict.SAME:
+                return False
+        return has_moving_animal or len(richer_clips) >= NUM_CANDIDATES
 
     def _break_tie(self, video: _Footage, match: Match, ties: IntArray) -> list[int]:
         ours = _mean_frame(video, *_overlap(video, self._clips[match.clip_index], match, np.inf))
@@ -216,11 +231,15 @@ class _Search:
         # What the video has cropped away is taken from the scene.
         options = scene.copy(), cv2.INTER_LINEAR, cv2.BORDER_TRANSPARENT
         ours = np.asarray(cv2.warpAffine(ours, unzoom, ours.shape, *options), np.float32)
-        nearest = np.argsort(np.square(clips - ours).sum(axis=(1, 2)))[:NUM_CANDIDATES]
-        deviations = clips[nearest] - scene
-        deviations *= abs(deviations) > MIN_DEVIATION
-        shared = (deviations * (ours - scene - MIN_SHARED_DEVIATION * deviations)).sum(axis=(1, 2))
-        return ties[nearest[shared >= 0]].tolist()
+        order = np.argsort(np.square(clips - ours).sum(axis=(1, 2)))
+        # Either may have an overlay, so it is enough that one has the deviations of the other.
+        ours, clips = ours - scene, clips[order] - scene
+        return ties[order[_shows(ours, clips) | _shows(clips, ours)][:NUM_CANDIDATES]].tolist()
+
+
+def _shows(frames: Floats, deviations: Floats) -> NDArray[np.bool]:
+    deviations = deviations * (abs(deviations) > MIN_DEVIATION)
+    return (deviations * (frames - MIN_SHARED_DEVIATION * deviations)).sum(axis=(1, 2)) >= 0
 
 
 def _mean_frame(footage: _Footage, start: float, end: float) -> Floats:
@@ -239,7 +258,15 @@ def _overlap(video: _Footage, clip: _Footage, match: Match, reach: float) -> tup
     return max(0, match.start, match.centre - reach), min(end, match.centre + reach)
 
 
-def _compare(video: _Footage, clip: _Footage, match: Match) -> Verdict:
+def _comparison(video: _Footage, clip: _Footage, match: Match) -> Comparison:
+    ids = [(part.file.checksum, frames_of(part.file.video_id)) for part in (video, clip)]
+    key = *ids, video.is_mirrored, match._replace(clip_index=0, is_tied=False)
+    if key not in _comparisons:
+        _comparisons[key] = _compare(video, clip, match)
+    return _comparisons[key]
+
+
+def _compare(video: _Footage, clip: _Footage, match: Match) -> Comparison:
     video_size, clip_size = (np.array([f.height, f.width]) for f in (video.file, clip.file))
     size = np.minimum(DETAIL_PX, np.minimum(video_size, clip_size / match.zoom)).astype(int)
     margins = np.rint(size * (np.array(match.zoom) - 1) / 2).astype(int)
@@ -249,8 +276,7 @@ def _compare(video: _Footage, clip: _Footage, match: Match) -> Verdict:
     theirs = clip.frames(clip_start, clip_end, (*(size + 2 * margins).tolist(),))
     theirs = Frames(theirs.seconds / match.speed + match.start, _cropped(theirs.pixels, margins))
     ours = Frames(ours.seconds, _cropped(ours.pixels, -margins))
-    sparse, dense = sorted((ours, theirs), key=lambda frames: len(frames.seconds))
-    return compare_frames(sparse, dense, may_be_cropped=(video_size != clip_size).any())
+    return compare_frames(ours, theirs, may_be_cropped=(video_size != clip_size).any())
 
 
 def _cropped(pixels: GrayArray, margins: IntArray) -> GrayArray:

@@ -1,8 +1,10 @@
 """Compare the frames of a proposed match at a resolution that shows a small animal.
 
 The frames are aligned in time and space, and band-pass filtered. Compression and resampling leave
-errors at edges all over a frame, whereas another animal leaves a large error in one place. Of two
-frames, the one with the stronger edges in that place shows something that the other lacks.
+errors at edges all over a frame, whereas another animal leaves a large error in one place.
+
+A region that differs in most frames may be an overlay, such as a caption, a logo or a clock. It is
+ignored, unless the difference is mutual: each video shows something that the other lacks.
 """
 
 from contextlib import suppress
@@ -14,9 +16,10 @@ import cv2
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.io.arrays import GrayArray, IntArray
+from pipelines.io.arrays import GrayArray
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.video.decoding import VideoReader
+from pipelines.video.shared_footage import nearest_frames
 from pipelines.video.thumbnails import Floats
 
 DETAIL_PX, NUM_FRAMES = 160, 12
@@ -28,6 +31,8 @@ FINE_SIGMA_PX, COARSE_SIGMA_PX = 0.8, 4.0
 MIN_ERROR, EDGE_SHARE, FRAME_NOISE_FACTOR, LOCAL_NOISE_FACTOR, LOCAL_PX = 5.0, 0.15, 3.0, 6.0, 31
 # A frame adds detail where its edges are `EDGE_RATIO` times any within `NEARBY_PX` in the other.
 EDGE_RATIO, NEARBY_PX = 2.0, 7
+# The balance of a region's difference was at most 0.25 for captions and watermarks.
+OVERLAY_MARGIN_PX, MAX_OVERLAY_BALANCE = 4, 0.35
 GROSS_ERROR = 4.0  # as a multiple of the least error that counts; compression reached 1.8
 FEW_FRAMES, MOST_FRAMES = 0.25, 0.6  # as shares of the frames
 # After a change of frame rate, some frames of a copy differ. But the changes in its best quarter of
@@ -36,11 +41,16 @@ MIN_CORRELATION = 0.9
 
 
 class Verdict(Enum):
-    SAME = auto()  # A logo may have been added near the border.
-    MOTIONLESS = auto()  # The frames are the same, but nothing moves in them.
-    NEARLY_SAME = auto()  # The frames differ only briefly, or by a fixed pattern like a watermark.
-    ALTERED = auto()  # The motion differs in a way that an overlay or resampling could explain.
+    SAME = auto()
+    OVERLAID = auto()  # The frames are the same outside an overlay.
+    ALTERED = auto()  # They differ in a way that resampling or a moving overlay could explain.
     DIFFERENT = auto()
+
+
+class Comparison(NamedTuple):
+    verdict: Verdict
+    has_motion: bool
+    only_lacks: bool  # The first video lacks something in most frames, and has nothing extra.
 
 
 class Frames(NamedTuple):
@@ -61,27 +71,31 @@ def read_frames(path: Path, start: float, end: float, size: tuple[int, int]) -> 
     return Frames(np.array(seconds or [start]), np.array(pixels or [np.zeros(size, np.uint8)]))
 
 
-def compare_frames(first: Frames, second: Frames, may_be_cropped: bool) -> Verdict:
-    """Compare frames of one size and about the same times, of which `first` has the lower rate.
+def compare_frames(first: Frames, second: Frames, may_be_cropped: bool) -> Comparison:
+    """Compare frames of one size and about the same times.
 
     If they `may_be_cropped`, they are first registered by ECC (Evangelidis and Psarakis, 2008).
     """
-    rows = np.unique(((np.arange(NUM_FRAMES) + 0.5) * len(first.seconds) / NUM_FRAMES).astype(int))
-    ours, theirs = first.pixels[rows].astype(np.float32), second.pixels.astype(np.float32)
-    theirs = theirs[_counterparts(ours, first.seconds[rows], theirs, second.seconds)]
+    sparse, dense = sorted((first, second), key=lambda frames: len(frames.seconds))
+    rows = np.unique(((np.arange(NUM_FRAMES) + 0.5) * len(sparse.seconds) / NUM_FRAMES).astype(int))
+    sample = Frames(sparse.seconds[rows], sparse.pixels[rows])
+    ours, theirs = (
+        pixels.astype(np.float32) for pixels in (sample.pixels, _aligned(dense, sample))
+    )
     if may_be_cropped:
         theirs = _registered(theirs, ours)
-    return _judge(*(np.stack([*map(band_pass, frames)]) for frames in (ours, theirs)))
+    ours, theirs = (np.stack([*map(band_pass, frames)]) for frames in (ours, theirs))
+    return _judge(ours, theirs) if sparse is first else _judge(theirs, ours)
 
 
-def _counterparts(ours: Floats, our_seconds: Floats, theirs: Floats, seconds: Floats) -> IntArray:
-    """Return the index of each frame's counterpart: at the best shift in time, or next to it."""
-    correlations = _normalised(ours) @ _normalised(theirs).T
-    frames = np.arange(len(ours))
-    by_shift = np.searchsorted((seconds[1:] + seconds[:-1]) / 2, our_seconds + SHIFTS[:, None])
-    nearest = by_shift[correlations[frames, by_shift].sum(axis=1).argmax()]
+def _aligned(video: Frames, sample: Frames) -> GrayArray:
+    """Return the counterpart of each sampled frame: at the best shift in time, or next to it."""
+    ours, theirs = (frames.pixels[:, ::2, ::2].astype(np.float32) for frames in (sample, video))
+    correlations, rows = _normalised(ours) @ _normalised(theirs).T, np.arange(len(ours))
+    by_shift = nearest_frames(video.seconds, sample.seconds + SHIFTS[:, None])
+    nearest = by_shift[correlations[rows, by_shift].sum(axis=1).argmax()]
     near = np.clip(nearest + np.array([[0], [-1], [1]]), 0, len(theirs) - 1)
-    return near[correlations[frames, near].argmax(axis=0), frames]
+    return video.pixels[near[correlations[rows, near].argmax(axis=0), rows]]
 
 
 def _normalised(frames: Floats) -> Floats:
@@ -106,40 +120,45 @@ def band_pass(frame: Floats, fine_px: float = FINE_SIGMA_PX) -> Floats:
     return fine - coarse
 
 
-def _judge(ours: Floats, theirs: Floats) -> Verdict:
+def _judge(ours: Floats, theirs: Floats) -> Comparison:
     theirs *= ours.std() / (theirs.std() + 1e-6)  # Re-encoding may change the range of grey levels.
     edges, errors = (_edges(ours), _edges(theirs)), abs(ours - theirs)
     noise = np.minimum(
         FRAME_NOISE_FACTOR * np.percentile(errors[:, ::2, ::2], 95, axis=(1, 2), keepdims=True),
         LOCAL_NOISE_FACTOR * np.stack([cv2.blur(frame, (LOCAL_PX, LOCAL_PX)) for frame in errors]),
     )
-    tolerance = MIN_ERROR + EDGE_SHARE * np.minimum(*edges) + noise
-    differs = errors > tolerance
-    changes = ours - ours.mean(axis=0), theirs - theirs.mean(axis=0)
-    motion_errors = abs(changes[0] - changes[1]) / tolerance
-    moves = np.multiply(*changes).max() > MIN_ERROR**2
-    has_gross_error = motion_errors.max() > GROSS_ERROR
-    if _share_of_frames(differs) < FEW_FRAMES:
-        if has_gross_error or _has_other_background(ours, theirs):
-            return Verdict.NEARLY_SAME if moves else Verdict.ALTERED
-        return Verdict.SAME if moves else Verdict.MOTIONLESS
-    additions = [
-        differs & (first > EDGE_RATIO * _dilated(second, NEARBY_PX))
+    errors /= MIN_ERROR + EDGE_SHARE * np.minimum(*edges) + noise
+    differs, extra_edges = errors > 1, edges[0] - edges[1]
+    is_persistent = differs.mean(axis=0, keepdims=True) >= MOST_FRAMES
+    overlay = _dilated(is_persistent.astype(np.float32), 2 * OVERLAY_MARGIN_PX + 1) > 0
+    # An animal in another place adds as much brightness and as many edges as it takes away.
+    balance = min(_balance(values[:, overlay[0]]) for values in (ours - theirs, extra_edges))
+    fewer_add, more_add = sorted(
+        _share_of_frames(differs & (first > EDGE_RATIO * _dilated(second, NEARBY_PX)))
         for first, second in (edges, edges[::-1])
-    ]
-    fewer_add, more_add = sorted(map(_share_of_frames, additions))
+    )
+    changes = [(frames - frames.mean(axis=0)) * ~overlay for frames in (ours, theirs)]
     correlations = (_normalised(changes[0]) * _normalised(changes[1])).sum(axis=1)
     moves_alike = np.quantile(correlations, 1 - FEW_FRAMES) >= MIN_CORRELATION
-    has_overlay = fewer_add < FEW_FRAMES and more_add >= MOST_FRAMES
-    if not (has_overlay or (moves_alike and fewer_add < MOST_FRAMES)):
-        return Verdict.DIFFERENT
-    if not moves or _share_of_frames(motion_errors > 1) >= FEW_FRAMES:
-        return Verdict.ALTERED
-    # A logo is near the border, and nothing else differs, such as an animal that rests at a wall.
-    logo = _dilated(np.any(additions, axis=0).astype(np.float32), 2 * NEARBY_PX + 1) > 0
-    logo[:, *(slice(side // 4, -side // 4) for side in logo.shape[1:])] = False
-    is_explained = _share_of_frames(differs & ~logo) < FEW_FRAMES and not has_gross_error
-    return Verdict.SAME if has_overlay and is_explained else Verdict.NEARLY_SAME
+    errors *= ~overlay
+    if balance > MAX_OVERLAY_BALANCE or fewer_add >= MOST_FRAMES:
+        verdict = Verdict.DIFFERENT
+    elif _share_of_frames(errors > 1) >= FEW_FRAMES:
+        is_one_sided = fewer_add < FEW_FRAMES and more_add >= MOST_FRAMES
+        verdict = Verdict.ALTERED if moves_alike or is_one_sided else Verdict.DIFFERENT
+    elif errors.max() > GROSS_ERROR or _has_other_background(ours, theirs):
+        verdict = Verdict.ALTERED
+    else:
+        verdict = Verdict.OVERLAID if overlay.any() else Verdict.SAME
+    has_extra = _share_of_frames(differs & (extra_edges > MIN_ERROR)) >= FEW_FRAMES
+    only_lacks = not has_extra and _share_of_frames(differs) >= MOST_FRAMES
+    return Comparison(verdict, np.multiply(*changes).max() > MIN_ERROR**2, only_lacks)
+
+
+def _balance(values: Floats) -> float:
+    """Return the ratio of the energies of the positive and the negative values, from 0 to 1."""
+    smaller, larger = sorted(np.square(values[mask]).sum() for mask in (values > 0, values < 0))
+    return float(smaller / (larger + 1e-6))
 
 
 def _has_other_background(ours: Floats, theirs: Floats) -> bool:

@@ -203,11 +203,8 @@ class _WindowIndex:
     def _rows_in_scenes_of(self, windows: Floats) -> IntArray:
         """Return the index rows of all clips whose background resembles one of the `windows`."""
         similarities = (windows[:, : COARSE_PX**2] @ self._scenes.T).max(axis=0)
-        has_scene = np.zeros(max(self._clips) + 1, bool)
-        has_scene[self._scene_owners[similarities > MIN_SCENE_CORRELATION * BACKGROUND_WEIGHT]] = (
-            True
-        )
-        return np.flatnonzero(has_scene[self._owners])
+        in_scene = self._scene_owners[similarities > MIN_SCENE_CORRELATION * BACKGROUND_WEIGHT]
+        return np.flatnonzero(np.isin(self._owners, in_scene))
 
 
 def _window_starts(video: Thumbnails, seconds: float, stride: float) -> Floats:
@@ -258,7 +255,7 @@ def _verify(
     changes = _changes(ours)
     if not _is_distinctive(changes):
         return None
-    rows = _nearest_frames(clip, seconds + SHIFTS[:, None])
+    rows = nearest_frames(clip.seconds, seconds + SHIFTS[:, None])
     shifted = _centred(clip.pixels[rows.min() : rows.max() + 1])[rows - rows.min()]
     best = int(np.argmax(_unit(_flat(_changes(shifted))) @ _unit(changes.ravel())))
     # Converting the frame rate shifts each frame by up to one frame interval, which matters in fast
@@ -274,8 +271,8 @@ def _verify(
     return -float(SHIFTS[best]) if is_same else None
 
 
-def _nearest_frames(clip: Thumbnails, seconds: Floats) -> IntArray:
-    return np.searchsorted((clip.seconds[1:] + clip.seconds[:-1]) / 2, seconds)
+def nearest_frames(frame_seconds: Floats, seconds: Floats) -> IntArray:
+    return np.searchsorted((frame_seconds[1:] + frame_seconds[:-1]) / 2, seconds)
 
 
 def _have_same_background(ours: Floats, theirs: Floats) -> bool:
@@ -295,7 +292,7 @@ def has_complex_motion(video: Thumbnails) -> bool:
 
 def _looks_identical(video: Thumbnails, clip: Thumbnails) -> bool:
     ours = _centred(video.pixels)
-    theirs = _centred(clip.pixels[_nearest_frames(clip, video.seconds)])
+    theirs = _centred(clip.pixels[nearest_frames(clip.seconds, video.seconds)])
     errors = ours - theirs
     return bool(
         _have_same_background(ours, theirs)

@@ -46,12 +46,23 @@ def test_copies_of_small_animals_are_found_and_other_trials_are_not(length_px, a
     assert search([*paths, *trials], trials, only_copies=True) == copies
 
 
-@pytest.mark.parametrize("has_animal", [False, True])
-def test_a_stimulus_does_not_identify_even_a_single_clip(has_animal):
-    clip = write_h264(Path("clip.mp4"), trial(0, 6, "turn", "screen"))
-    other = write_h264(Path("other.mp4"), trial(1, 6 * has_animal, "turn", "screen"))
+@pytest.mark.parametrize(("action", "length_px"), [("walk", 0), ("turn", 6)])
+def test_a_stimulus_does_not_identify_even_a_single_clip(action, length_px):
+    clip = write_h264(Path("clip.mp4"), trial(0, 6, action, "screen"))
+    other = write_h264(Path("other.mp4"), trial(1, length_px, action, "screen"))
 
     assert not search([other], [clip])
+
+
+@pytest.mark.parametrize(("action", "num_clips"), [("walk", 1), ("still", 4)])
+def test_a_trial_without_an_animal_is_no_copy_of_the_others(action, num_clips):
+    empty = write_h264(Path("empty.mp4"), trial(0, 0, "still", "screen"))
+    resting = write_h264(Path("resting.mp4"), trial(9, 8, "still", "screen"))
+    trials = [trial(n + 1, 8, action, "screen") for n in range(num_clips)]
+    clips = [empty, *(write_h264(Path(f"{n}.mp4"), frames) for n, frames in enumerate(trials))]
+
+    assert not search([resting], clips)
+    assert not search([resting, *clips], [resting, *clips], only_copies=True)
 
 
 def tethered(name, angles, phase=0):
@@ -86,13 +97,23 @@ def test_trials_that_differ_only_in_a_brief_response_are_told_apart():
     assert search([copy, *trials[4:]], trials[:4]) == {"copy": {"1"}}
 
 
-@pytest.mark.parametrize("num_clips", [1, 5])
-def test_a_copy_with_a_logo_is_found_despite_simple_motion_and_ties(num_clips):
-    trials = [trial(n, 8, "turn", "screen") for n in range(num_clips)]
+@pytest.mark.parametrize(
+    ("num_clips", "text", "position"),
+    [(1, "a", (295, 20)), (5, "a", (295, 20)), (5, "Trial 7", (130, 170)), (5, "{}", (270, 230))],
+)
+def test_a_copy_with_an_overlay_is_found_despite_simple_motion_and_ties(num_clips, text, position):
+    trials = [trial(n, 8, "still", "screen") for n in range(num_clips)]
     clips = [write_h264(Path(f"{n}.mp4"), frames) for n, frames in enumerate(trials)]
-    marked = [cv2.putText(frame, "a", (295, 20), 0, 0.6, 160, 2) for frame in trials[0]]
+    for number, frame in enumerate(trials[0]):
+        cv2.putText(frame, text.format(number), position, 0, 0.5, 130, 2)
+    copy = write_h264(Path("copy.mp4"), trials[0])
 
-    assert search([write_h264(Path("copy.mp4"), marked)], clips) == {"copy": {"0"}}
+    assert search([copy], clips) == {"copy": {"0"}}
+    assert search(clips[:1], [copy, *clips[1:]]) == {"0": {"copy"}}
+    assert search([copy, *clips], [copy, *clips], only_copies=True) in (
+        {"copy": {"0"}},
+        {"0": {"copy"}},
+    )
 
 
 def test_only_the_trial_of_a_clip_is_found_in_a_recording():

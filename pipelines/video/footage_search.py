@@ -213,7 +213,8 @@ class _Search:
         matches = self._index.propose(video, is_as_long, lambda _, ties: [*ties[-NUM_CANDIDATES:]])
         richer_clips, has_moving_animal = set(), False
         for match in takewhile(lambda match: match.is_whole, matches):
-            clip = self._clips[match.clip_index]
+            if (clip := self._clips[match.clip_index]).file == footage.file:
+                continue
             verdict, _, only_lacks = _comparison(footage, clip, match)
             if only_lacks:
                 richer_clips.add(clip.file.checksum)

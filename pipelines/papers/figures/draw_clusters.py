@@ -12,10 +12,10 @@ import torch
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
-from sklearn.manifold import TSNE
 
 from pipelines.features.clips.clip_dataset import ViewDataset
 from pipelines.features.clustering.kmeans import grouped, members
+from pipelines.features.clustering.tsne import tsne
 from pipelines.io.arrays import FloatArray, IntArray
 from pipelines.io.command import Files, log, run
 from pipelines.io.errors import ConfigError
@@ -30,8 +30,6 @@ from pipelines.settings.clips import ClipConfig
 from pipelines.video.datasets.select_source import read_source
 from pipelines.video.frame_store import FrameStore
 
-# t-SNE perplexity: scikit-learn's default. `main` caps it at a third of the number of videos.
-PERPLEXITY = 30.0
 MIN_VIDEOS = 4
 CHART_INCHES = 3.0
 # With more clusters than this, numbers in the plot replace the legend, and the plot is twice as
@@ -149,9 +147,7 @@ def main(args: DrawClusters) -> None:
         index: clip_ends(video_ids[index], frames, args.clips) for row in shown for index in row
     }
     titles = [labels[video_id] or video_id.rpartition("/")[2] for video_id in video_ids]
-    perplexity = min(PERPLEXITY, (len(features) - 1) / 3)
-    tsne = TSNE(metric="cosine", init="random", perplexity=perplexity, random_state=args.seed)
-    embedding = np.asarray(tsne.fit_transform(features), np.float32)
+    embedding = tsne(features, args.seed)
     figure = draw_gallery(embedding, clusters, shown, pictures, titles, args.title)
     plotting.write_figure(figure, args)
     log.info("%s: %d videos, sizes %s", args.png, len(video_ids), np.bincount(clusters).tolist())

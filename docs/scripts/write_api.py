@@ -17,7 +17,7 @@ PAGE = Path(__file__).resolve().parents[1] / "api.md"
 MARKER = "<!-- python -m docs.scripts.write_api writes the rest of this page. -->\n"
 NAMES = (
     *("train", "load_model", "evaluate", "find_events", "time_budget", "agreement"),
-    *("paired_gains", "load_backbone", "Encoder"),
+    *("inspect_videos", "paired_gains", "load_backbone", "Encoder"),
     *("Encoder.embed", "Encoder.timeline", "Encoder.results", "Embedding"),
     *("Model", "Model.classes", "Model.predict", "Model.network", "Model.transform"),
     *("Prediction", "Evaluation", "ProbeEvaluation"),

@@ -11,6 +11,7 @@ motion compare first.boris second.boris                   inter-observer agreeme
 motion embed videos/ -o features.parquet                  features of motion and appearance
 motion embed videos/ --every 0.2s -o features/            one array for each recording
 motion search query.mp4 --in features.parquet             the most similar videos
+motion inspect videos/ -o report.html                     copies, faults, outliers and clusters
 motion label clips/ --unlabelled others/                  label clips in the browser
 motion label events.csv                                   review detections in the browser
 motion label events.csv --into recordings                 add the reviewed parts to training
@@ -36,7 +37,17 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from pipelines.cli import download, evaluate, extract, label, make, pretrain, recordings, train
+from pipelines.cli import (
+    download,
+    evaluate,
+    extract,
+    inspect_videos,
+    label,
+    make,
+    pretrain,
+    recordings,
+    train,
+)
 from pipelines.cli.arguments import (
     add_backbone_option,
     add_half,
@@ -178,6 +189,8 @@ def build_parser() -> argparse.ArgumentParser:
         default=Path("search.html"),
         help="HTML report, or a table of the hits as .csv or .parquet (default: %(default)s)",
     )
+
+    inspect_videos.add_command(commands)
 
     export = commands.add_parser("export", help="export a model or a backbone")
     export.set_defaults(command=_export)

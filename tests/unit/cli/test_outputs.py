@@ -30,6 +30,7 @@ OUTPUTS = {
     "embed model -o other.parquet clips": "other.parquet",
     "search model a.avi --in index.parquet": "search.html",
     "search model a.avi --in index.parquet -o out.parquet": "out.parquet",
+    "inspect clips -o out.html": "out.html out.csv out.parquet",
     "export model -o out.onnx": "out.onnx",
     "export model.pt --format pt2 -o out.pt2": "out.pt2 out.json",
     "export model.pt --format torchvision -o out.pth": "out.pth out.json",

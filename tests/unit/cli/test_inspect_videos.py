@@ -1,0 +1,149 @@
+"""`motion inspect`, with the small encoder of `tests.hub`."""
+
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from pipelines import inspect_videos
+from pipelines.features.builtin import Builtin
+from pipelines.features.inspection import report
+from pipelines.io.errors import ConfigError, PipelineError
+from tests.browser import browser_page
+from tests.footage import converted, footage, trial, write, write_h264
+from tests.searches import motion as run
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(autouse=True)
+def _four_videos(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for seed in range(4):
+        write(Path(f"videos/{seed}.avi"), footage(seed, 2, scene=seed // 2))
+
+
+def inspected(*arguments, **options):
+    return inspect_videos(*arguments, **options).set_index("video")
+
+
+def test_each_video_gets_its_original_and_remark():
+    write(Path("videos/copy.avi"), converted(footage(0, 2), 15), fps=15)
+    write(Path("videos/black.avi"), [np.zeros((72, 96, 3), "u1")] * 20)
+    write_h264(Path("videos/still.mp4"), trial(0, 12, "still", noise=1))
+    slow = [np.roll(footage(0, 1)[0], step // 40, axis=1) for step in range(120)]
+    write(Path("videos/slow.avi"), slow)
+    Path("videos/broken.mp4").write_bytes(b"no video")
+
+    table = inspected("videos", by="motion", num_clusters=2).rename(lambda path: Path(path).stem)
+
+    assert table["duplicate_of"][table["duplicate_of"] != ""].to_dict() == {"copy": "videos/0.avi"}
+    assert table["remark"][["0", "black", "still"]].tolist() == ["", "black", "motionless"]
+    assert table["remark"]["slow"] != "motionless"
+    assert table["remark"]["broken"].startswith("unreadable")
+    assert table["cluster"][["black", "still", "broken"]].isna().all()
+    assert {*table["cluster"].dropna()} == {1, 2}
+    assert table.loc["copy", "cluster":"y"].tolist() == table.loc["0", "cluster":"y"].tolist()
+    written = pd.read_csv("inspect.csv")
+    assert [*written] == ["video", "duplicate_of", "cluster", "outlier_score", "x", "y", "remark"]
+    np.testing.assert_array_equal(written["outlier_score"], table["outlier_score"])
+
+
+def test_a_second_run_embeds_only_what_is_new_and_lists_only_what_is_given(monkeypatch):
+    first, embedded, encode = inspected("videos"), [], Builtin.encode
+    monkeypatch.setattr(Builtin, "encode", lambda *call: embedded.append(call[1]) or encode(*call))
+
+    pd.testing.assert_frame_equal(inspected("videos"), first)
+    assert inspected(Path("videos").absolute())["x"].tolist() == first["x"].tolist()
+    assert inspected("videos/1.avi").index.tolist() == ["videos/1.avi"]
+    write(Path("videos/4.avi"), footage(4, 2))
+    write(Path("videos/1.avi"), converted(footage(0, 2), 15), fps=15)
+    Path("videos/2.avi").unlink()
+    table = inspected("videos").rename(lambda path: Path(path).stem)
+
+    assert sorted(path.stem for path in embedded) == ["1", "4"]
+    assert table["duplicate_of"].to_dict() == {"0": "", "1": "videos/0.avi", "3": "", "4": ""}
+
+
+def test_a_table_never_names_a_deleted_or_changed_video_as_an_original():
+    for seed in (0, 1):
+        shutil.copy(f"videos/{seed}.avi", f"videos/copy{seed}.avi")
+    assert (inspected("videos")["duplicate_of"] != "").sum() == 2
+    Path("videos/0.avi").unlink()
+    write(Path("videos/1.avi"), footage(9, 2))
+
+    table = inspected("inspect.parquet")
+
+    assert (table["duplicate_of"] == "").all()
+    assert table["remark"]["videos/0.avi"] == "missing"
+    assert table.index[table["cluster"].isna()].tolist() == ["videos/1.avi"]
+
+
+def test_an_edited_table_is_not_overwritten():
+    run("inspect videos -o report.html")
+    pd.read_csv("report.csv").assign(keep=True).to_csv("report.csv", index=False)
+    edited = Path("report.csv").read_bytes()
+
+    with pytest.raises(PipelineError, match=r"report\.csv"):
+        run("inspect videos -o report.html")
+
+    assert Path("report.csv").read_bytes() == edited
+
+
+def test_unclear_input_is_refused():
+    run("embed videos --every 1s -o segments.parquet")
+
+    for arguments, options, fact in [
+        ("segments.parquet", {}, "--every"),
+        (["segments.parquet", "videos"], {}, "one table"),
+        ("videos", {"by": "looks"}, "appearance"),
+        ("videos", {"num_clusters": 0}, "num_clusters"),
+        ("videos", {"num_clusters": 5}, "at most 4"),
+        ("videos", {"out": "report.csv"}, "html"),
+    ]:
+        with pytest.raises(ConfigError, match=fact):
+            inspect_videos(arguments, **options)
+
+
+def test_previews_stop_at_the_size_limit(monkeypatch):
+    monkeypatch.setattr(report, "MAX_BYTES", 1)
+
+    assert len(inspect_videos("videos")) == 4
+    assert Path("inspect.html").read_text("utf-8").count("data:image") == 1
+
+
+def test_the_command_needs_no_pytorch():
+    code = """
+import sys
+from pipelines.cli.main import build_parser, main
+main(build_parser().parse_args(["inspect", "videos"]))
+assert not {"torch", "torchvision", "transformers", "matplotlib"} & {*sys.modules}
+"""
+    subprocess.run([sys.executable, "-c", code], check=True)
+
+    assert len(pd.read_csv("inspect.csv")) == 4
+
+
+def test_the_map_plays_each_video_at_360_px_and_names_stay_text():
+    marked = Path("=1+1/<i>a&amp;b.avi")
+    write(marked, footage(5, 2))
+    table = inspect_videos(["videos", marked], num_clusters=1)
+
+    assert f"./{marked}" in pd.read_csv("inspect.csv")["video"].tolist()
+    with browser_page(360) as page:
+        page.goto(Path("inspect.html").absolute().as_uri())
+        names = set()
+        for point in page.locator("circle").all():
+            point.hover()
+            names.add(page.locator("#selected small").first.inner_text())
+        assert names == {*table["video"]}
+        assert page.locator("#selected img").evaluate("image => image.getAnimations().length")
+        fills = "points => new Set(points.map(point => getComputedStyle(point).fill)).size"
+        assert page.locator("circle").evaluate_all(fills) == 1
+        page.check("#by-folder")
+        assert page.locator("circle").evaluate_all(fills) == 2
+        assert page.evaluate("document.documentElement.scrollWidth") <= 360

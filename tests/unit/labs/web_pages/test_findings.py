@@ -14,10 +14,13 @@ from pipelines.labs.web_pages.findings import (
     majority_baseline,
     neighbours,
     percent,
+    scope,
+    summary,
     untested,
     without_background,
 )
 from pipelines.papers.tables.compare_methods import Compared
+from pipelines.video.datasets.manifest import Video
 
 
 def predictions(*rows):
@@ -53,6 +56,27 @@ def test_each_clip_of_a_class_counts_once():
         ClassResult("run", 2, pytest.approx(50.0), [("jump", 50)]),
     ]
     assert majority_baseline(FOUND) == pytest.approx(60.0)
+
+
+@pytest.mark.parametrize(("errors", "is_named"), [("xxxyyz", False), ("xxxxyz", True)])
+def test_a_confusion_is_named_only_if_it_has_most_errors(errors, is_named):
+    pairs = [*(("a", guess) for guess in f"aaa{errors}"), ("b", "b")]
+    tested = predictions(*((clip, *pair, 0.9) for clip, pair in enumerate(pairs)))
+
+    assert (" x" in summary(class_results(tested))) == is_named
+
+
+def test_scenes_are_not_called_separate_if_a_training_clip_has_none():
+    def scope_with(group):
+        clips = [("inferred_scene_1", "test"), ("inferred_scene_2", "train"), (group, "train")]
+        videos = [
+            Video(str(number), f"{number}.avi", "a", scene, {"split1": role})
+            for number, (scene, role) in enumerate(clips)
+        ]
+        return scope(videos, ["split1"]).sentence
+
+    assert "1 of the 2 training" in scope_with(None)
+    assert "training" not in scope_with("inferred_scene_2")
 
 
 def test_rows_of_the_confusion_matrix_are_shares_of_a_class():

@@ -11,6 +11,7 @@ import numpy as np
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests.answers import usual_answers  # noqa: F401 - a fixture
 from tests.hub import use_small_encoder
 from tests.real_data import SHARED_DATA
 

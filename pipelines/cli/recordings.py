@@ -128,10 +128,16 @@ def add_commands(commands: argparse._SubParsersAction[argparse.ArgumentParser]) 
     budget.add_argument(
         "--zeros",
         choices=ZEROS,
-        default="companions",
+        default="",
         help="which subjects get rows of zeros for a recording in which they have no events. "
-        "companions (default): those that share any video with one of its subjects; all: every "
-        "subject of the file; none: no subject",
+        "companions: those that share any video with one of its subjects; all: every subject of "
+        "the file; none: no subject (default: ask)",
+    )
+    budget.add_argument(
+        "--tables",
+        type=Path,
+        metavar="FOLDER",
+        help="also write the events and the observed time as they were read, with their sources",
     )
     budget.add_argument(
         "-o",
@@ -277,6 +283,7 @@ def _budget(args: argparse.Namespace) -> None:
         independent=args.independent,
         recordings=args.recordings,
         trial=args.trial,
+        tables=args.tables,
     )
     print_line(str(out))
     if out.suffix == ".csv":

@@ -2,7 +2,7 @@
 
 A pause is a step between two frames that is much longer than usual. It is either a gap, during
 which the camera failed and nothing was observed, or a still scene whose frames the camera omitted.
-The rules are in docs/special_cases.md.
+The rules are in docs/studies.md.
 """
 
 from collections import deque

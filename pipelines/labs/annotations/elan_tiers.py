@@ -2,7 +2,7 @@
 
 An annotation's class is its text (`sit` on the tier `posture`), its tier (`groom`, with no text or
 a note), or both (`hand moving`, if `foot` has `moving` too). One file may not show which applies,
-so all files that are read together decide. The rules are in docs/special_cases.md.
+so all files that are read together decide. The rules are in docs/marks.md.
 """
 
 import re
@@ -267,13 +267,10 @@ def _read(document: Document, classes: _Classes) -> tuple[list[Observation], lis
     if document.omitted:
         unselected = classes.unselected - whole.behaviours
         observations = [one.without_behaviours(unselected) for one in observations]
-    remarks = [*_on_tiers(tiers, classes), *_on_participants(observations, tiers, classes)]
-    if all(tier.is_placeholder for tier in tiers):
-        remarks.append(
-            "it has no annotations and no tiers of yours, and counts as observed without events. "
-            "If it is not coded yet, move it away"
-        )
-    return observations, remarks
+    return observations, [
+        *_on_tiers(tiers, classes),
+        *_on_participants(observations, tiers, classes),
+    ]
 
 
 def _on_participants(

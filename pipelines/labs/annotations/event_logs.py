@@ -15,7 +15,7 @@ from pipelines.labs.annotations.columns import event_columns, title, words_of
 from pipelines.labs.annotations.observation import Annotations, Observation
 from pipelines.labs.annotations.sheets import header_indices, sheet_format
 from pipelines.labs.annotations.table_names import recording_name
-from pipelines.labs.annotations.time_cells import time_reader, without_days
+from pipelines.labs.annotations.time_cells import time_reader
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.annotations.unclear_columns import find_subject_column
 
@@ -122,7 +122,6 @@ def read_log(log: Log, last_stop: float = math.nan) -> Annotations:
         for name, index in log.columns.items()
         if name in ("start", "duration")
     }
-    rows = without_days(rows, [name for name in units if units[name] == "seconds"])
     seconds = time_reader(path, rows, units)
     modifiers = [name for name in log.columns if name.startswith("modifier")]
     groups = {row.values["video"]: row.values["group"] for row in rows if row.values.get("group")}

@@ -7,25 +7,27 @@ from itertools import pairwise
 from pathlib import Path
 
 from pipelines.io.csv_rows import TABLE_ENDINGS, CsvRow, Table, has_columns, read_table
-from pipelines.io.errors import DatasetError, listed
+from pipelines.io.errors import ConfigError, DatasetError, listed
 from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.annotations.cells import UNCLEAR, is_missing, merged
 from pipelines.labs.annotations.columns import EVENT_COLUMNS, TIMES, event_columns, title
-from pipelines.labs.annotations.observation import Annotations, Observation, RivalCodingsError
-from pipelines.labs.annotations.observed_file import is_model_labelled, observed_path, with_observed
+from pipelines.labs.annotations.observation import Annotations, Observation
+from pipelines.labs.annotations.observed_file import observed_path, with_observed
 from pipelines.labs.annotations.review_table import (
     CLASSES,
+    REPLACES,
     STATUS,
     is_review_table,
     limit_added_classes,
     limit_to_marks,
     list_named_classes,
+    read_replaced,
     read_review,
     report_renamed_classes,
 )
 from pipelines.labs.annotations.sheets import EventFile, Format
 from pipelines.labs.annotations.table_names import recording_name
-from pipelines.labs.annotations.time_cells import time_reader, without_days
+from pipelines.labs.annotations.time_cells import time_reader
 from pipelines.labs.annotations.timed_events import NOTHING, Event, checked
 from pipelines.labs.annotations.unclear_columns import find_subject_column
 from pipelines.labs.annotations.variable_columns import read_variable_columns
@@ -105,6 +107,7 @@ def _read(file: EventFile) -> Annotations:
             is_guessed=is_guessed,
             variables=variables.get(video, {}),
             bout_counts=_count_distinct_rows(of_video, rows[video], unread),
+            replaces=read_replaced(rows[video]),
         )
         if is_review:
             observations.append(read_review(path, observation, rows[video]))
@@ -117,12 +120,6 @@ def _read(file: EventFile) -> Annotations:
         remarks += report_renamed_classes(path, table)
     if notes := [next(filter(None, values.values())) for values in table.form.below]:
         remarks.append(f"{path}: the notes below the table are ignored: {listed(notes, 3)}")
-    if is_model_labelled(file) and not observed_path(path).exists():
-        origin = "`motion label` wrote beside this review" if is_review else "`motion find` wrote"
-        remarks.append(
-            f"{observed_path(path)} is missing, so recordings, animals and classes without "
-            f"events are unknown. Give that name to the sidecar that {origin}"
-        )
     reading = with_observed(path, Annotations(observations, remarks))
     if is_review:
         return limit_added_classes(path, table, reading)
@@ -164,8 +161,6 @@ def tidied(path: Path, table: Table) -> Table:
             pairs = zip(rows, filled, strict=True)
             rows = [CsvRow(row.line, {**row.values, column: text}) for row, text in pairs]
     table = Table(table.columns, rows, table.form._replace(titles=titles, below=notes))
-    in_seconds = [name for name, unit in time_units(table).items() if unit == "seconds"]
-    table = table._replace(rows=without_days(rows, in_seconds))
     subjects = find_subject_column(path, [row.values for row in rows])
     return _rename_column(table, subjects, "subject") if subjects else table
 
@@ -212,7 +207,8 @@ def list_unused_columns(table: Table) -> list[str]:
     return [
         name
         for name in table.columns
-        if name not in ("video", "label", "subject", "group", "probability", STATUS, CLASSES)
+        if name
+        not in ("video", "label", "subject", "group", "probability", STATUS, CLASSES, REPLACES)
         and name[0] != "\t"
         and title(name).role not in (*TIMES, "time")
     ]
@@ -222,7 +218,7 @@ def on_pooled(path: Path, table: Table, events: Sequence[Event]) -> list[str]:
     """Warn if an unused column seems to separate the events of several observers or animals.
 
     Raises:
-        RivalCodingsError: If two observers have coded the same bout, which would count twice.
+        ConfigError: If two observers have coded the same bout, which would count twice.
     """
     unused = list_unused_columns(table)
     observer_columns = [*filter(_OBSERVER.fullmatch, unused)]
@@ -235,7 +231,7 @@ def on_pooled(path: Path, table: Table, events: Sequence[Event]) -> list[str]:
             for name in observer_columns if second.start < first.end else ():
                 cells = first_row.values[name], second_row.values[name]
                 if len({class_key(cell) for cell in cells if not is_missing(cell)}) > 1:
-                    raise RivalCodingsError(
+                    raise ConfigError(
                         f"{path} lines {first_row.line} and {second_row.line}: expected one "
                         f"coding, found a bout of {first.label} by both {' and '.join(cells)}. "
                         "Move the second observer's rows to a table outside this folder. If they "

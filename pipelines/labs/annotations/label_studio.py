@@ -12,9 +12,9 @@ from itertools import chain, combinations
 from typing import Any, NamedTuple, cast
 
 from pipelines.io.csv_rows import TABLE_ENDINGS, CsvRow
-from pipelines.io.errors import DatasetError
+from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.labs.annotations.assumptions import Assumption
-from pipelines.labs.annotations.observation import Annotations, Observation, RivalCodingsError
+from pipelines.labs.annotations.observation import Annotations, Observation
 from pipelines.labs.annotations.sheets import DEFAULT_RATE, EventFile, Format
 from pipelines.labs.annotations.study_steps import Observations, StudySteps
 from pipelines.labs.annotations.timed_events import Event, checked
@@ -116,7 +116,7 @@ def _keep_final_versions(observations: Observations) -> Observations:
     ]
     for first, second in combinations(kept, 2):
         if first.file == second.file and sorted(first.events) != sorted(second.events):
-            raise RivalCodingsError(
+            raise ConfigError(
                 f"{first.video}: expected one coding, found two that differ: {first.name} and "
                 f"{second.title}. Make one the ground truth, and export again"
             )

@@ -9,7 +9,6 @@ from enum import IntEnum
 from pathlib import Path
 from typing import Literal, NamedTuple
 
-from pipelines.io.errors import ConfigError
 from pipelines.labs.annotations.annotation_table import class_key, one_spelling
 from pipelines.labs.annotations.intervals import ALWAYS, Span, merged, shared, within, without
 from pipelines.labs.annotations.search_record import SearchRecord
@@ -24,10 +23,6 @@ SUBJECTS_VARIABLE = "observed subjects"
 Variables = Mapping[str, Mapping[str, str]]
 NO_VARIABLES: Variables = {}
 Decision = Literal["unchecked", "accepted", "changed", "deleted", "added"]
-
-
-class RivalCodingsError(ConfigError):
-    """A recording has two conflicting sets of annotations, for example from two observers."""
 
 
 class Origin(IntEnum):
@@ -145,6 +140,9 @@ class Observation(NamedTuple):
     review: Review | None = None
     bout_counts: Mapping[Event, int] = {}  # Number of rows per event, if an unused column differs.
     has_guessed_subjects: bool = False  # Whether `subjects` were inferred by the option `zeros`.
+    series: str = ""  # The file's name in study.yaml, with * for the video's name.
+    digest: str = ""  # Checksum of the events and intervals, as the file has them.
+    replaces: Mapping[str, str] = {}  # The digest of each source that the editor has copied.
 
     @property
     def title(self) -> str:
@@ -319,12 +317,15 @@ class StudyRecording(NamedTuple):
     name: str
     path: Path | None  # The recording's video file or, without a video, its track file.
     observations: list[Observation]  # Times are either all in seconds or all in frames.
-    # Annotation files that name the recording, but from which no observation is used.
-    unused_files: Sequence[Path] = ()
+    sources: Sequence[Observation] = ()  # All that name the recording, even if they don't count.
 
     @property
     def files(self) -> list[Path]:
         return sorted({observation.file for observation in self.observations})
+
+    @property
+    def unused_files(self) -> list[Path]:
+        return sorted({source.file for source in self.sources}.difference(self.files))
 
 
 def behaviour_of(label: str) -> str:

@@ -31,11 +31,7 @@ from pipelines.video.video_names import matching_names
 
 SIGNATURE = b'{"states": '  # The first bytes of every sidecar file.
 # `motion find` writes its confidence in a CSV column, or in comments for BORIS and ELAN.
-_BY_MODEL = re.compile(
-    r'(?P<header>\Avideo\W+start\W+end\W+label\W+probability\b)|[">]\d+ % sure["<]'
-)
-# Matches a model's confidence, as opposed to a person's estimate, which is a multiple of 0.05.
-_CONFIDENCE = re.compile(r"[01][.,]\d(\d\d+|[1-46-9])")
+_BY_MODEL = re.compile(r'\Avideo\W+start\W+end\W+label\W+probability\b|[">]\d+ % sure["<]')
 # A likely false negative: start, end, label, score and subject.
 Miss = tuple[float, float, str, float, str]
 
@@ -84,11 +80,7 @@ class Sidecar(msgspec.Struct, omit_defaults=True):
 
 def is_model_labelled(file: EventFile) -> bool:
     """Return whether `motion find` wrote the file; it may have been corrected since."""
-    match = _BY_MODEL.search(file.beginning)
-    if not (match and match["header"]) or observed_path(file.path).exists():
-        return bool(match)
-    rows = file.table(("label",)).rows
-    return any(_CONFIDENCE.fullmatch(row.values.get("probability", "")) for row in rows)
+    return bool(_BY_MODEL.search(file.beginning))
 
 
 def observed_path(path: Path) -> Path:
@@ -208,8 +200,9 @@ def completed(path: Path, annotations: Annotations, metadata: object, origin: st
             if not (content.search and content.search.absences):
                 # A table alone can't state when the tracker lost an animal.
                 refusal += (
-                    f". To use the table alone, remove {origin}, and give each recording or "
-                    f"animal without events a row with label {NOTHING} and no times"
+                    f". To use the table alone, remove {origin} and the column probability, and "
+                    f"give each recording or animal without events a row with label {NOTHING} and "
+                    "no times"
                 )
             observations = [one._replace(sidecar_error=refusal) for one in observations]
         return _ignoring(origin, annotations._replace(observations=observations), reason)

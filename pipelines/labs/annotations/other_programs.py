@@ -17,13 +17,14 @@ from pipelines.video.video_files import VIDEOS
 class Unread(NamedTuple):
     kind: str  # the program or format
     remedy: str
+    has_events: bool = True  # False if the file more likely has other data, such as variables.
 
     def report(self, file: Path) -> Assumption:
         return Assumption("unread file", f"not read; {self.remedy}", f"{file} ({self.kind})")
 
 
 _AS_TABLE = "save the events as a table with columns video, start, end and label"
-_NO_EVENTS = Unread("no event times", "name the columns video, start, end and label")
+_NO_EVENTS = Unread("no event times", "name the columns video, start, end and label", False)
 NO_LABELS = Unread("no labels", "if it lists events, name the column of their classes label")
 _UNTIMED_MARKS = Unread(
     "only marks without times",
@@ -33,7 +34,9 @@ _UNTIMED_MARKS = Unread(
 )
 _WORKBOOK = Unread("a workbook", "save it in the spreadsheet as 'CSV UTF-8'")
 UNNAMED = Unread("unknown recording", "name the file after its recording, or add a column video")
-PREDICTED = Unread("predictions", "once they are corrected, end the name with _labels instead")
+PREDICTED = Unread(
+    "predictions", "once they are corrected, end the name with _labels instead", False
+)
 _ELAN_TEXT = Unread("probably an export of ELAN", f"use its .eaf file, or {_AS_TABLE}")
 _BY_ENDING = {
     **dict.fromkeys(WORKBOOK_ENDINGS, _WORKBOOK),
@@ -72,7 +75,8 @@ _BUDGET = re.compile(r"video\W+subject\W+label\W+bin\W")
 def refuse_other_programs(path: Path) -> None:
     """Raise a DatasetError that says how to convert a file of a program that we don't read."""
     reason = why_not_read(path)
-    if reason and reason in (*_BY_ENDING.values(), _ELAN_TEXT):  # Readers report other problems.
+    # Readers report other problems.
+    if reason and (path.suffix.lower() in _BY_ENDING or reason == _ELAN_TEXT):
         raise DatasetError(f"{path} can't be read ({reason.kind}); {reason.remedy}")
 
 
@@ -83,10 +87,12 @@ def why_not_read(path: Path) -> Unread | None:
     'Praat'
     """
     file, ending = EventFile(path), path.suffix.lower()
-    if ending in _BY_ENDING:
-        return _BY_ENDING[ending]
+    if ending in _BY_ENDING:  # A .xlsx file with events would have been read.
+        return _BY_ENDING[ending]._replace(has_events=ending != ".xlsx")
     if has_answers(file):
-        return Unread("answers to `motion ask`", f"only {ANSWERS} is read, and only for training")
+        return Unread(
+            "answers to `motion ask`", f"only {ANSWERS} is read, and only for training", False
+        )
     if ending in TABLE_ENDINGS and has_only_untimed_marks(file):
         return _UNTIMED_MARKS
     patterns = {_VIDEO_NAME: _NO_EVENTS} if ending in TABLE_ENDINGS else _BY_CONTENT.get(ending, {})

@@ -17,7 +17,9 @@ are observed. In annotations, marks with the status `observed` have the same eff
 
 import json
 import math
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from itertools import chain, pairwise
 from pathlib import Path
 
 import msgspec
@@ -28,7 +30,7 @@ from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import absolute
 from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.annotations.edited_names import without_names
-from pipelines.labs.annotations.intervals import ALWAYS, Span, merged, within, without
+from pipelines.labs.annotations.intervals import ALWAYS, Span, merged, shared, within, without
 from pipelines.labs.annotations.observation import (
     Annotations,
     CodingScheme,
@@ -46,6 +48,7 @@ from pipelines.labs.annotations.timed_events import NOTHING, Event
 _ENDING = "_reviewed.csv"
 STATUS = "review_status"
 CLASSES = "reviewed_classes"
+REPLACES = "replaces"  # The sources that the editor has copied, as JSON; see `Observation`.
 REVIEWED, OBSERVED, DISMISSED = "reviewed", "observed", "dismissed"
 _MARK_REMEDY = (
     f"To count them, mark their time for that class. If you renamed it, do so in {CLASSES} too"
@@ -70,6 +73,13 @@ def encode_classes(classes: Iterable[str]) -> str:
     return json.dumps(sorted(classes), ensure_ascii=False, separators=(",", ":"))
 
 
+def split_marks(time: Mapping[str, Sequence[Span]]) -> Iterator[tuple[Span, str]]:
+    """Split each class's time where the classes change; yield each interval with its classes."""
+    for span in pairwise(sorted({*chain(*chain(*time.values()))})):
+        if labels := [label for label in time if shared([span], time[label])]:
+            yield span, encode_classes(labels)
+
+
 def decode_classes(text: str, location: str = CLASSES) -> frozenset[str] | None:
     """Return the classes of a mark, or None for all."""
     try:
@@ -79,6 +89,14 @@ def decode_classes(text: str, location: str = CLASSES) -> frozenset[str] | None:
             f'{location}: expected classes such as ["groom","rear"] in {CLASSES}, found {text}. '
             "For all classes, leave the cell empty"
         ) from None
+
+
+def read_replaced(rows: Iterable[CsvRow]) -> dict[str, str]:
+    replaced = dict[str, str]()
+    for row in rows:
+        with suppress(msgspec.DecodeError):  # The user's own column may have that name.
+            replaced |= msgspec.json.decode(row.values.get(REPLACES) or "{}", type=dict[str, str])
+    return replaced
 
 
 def _status(row: CsvRow) -> str:
@@ -247,7 +265,9 @@ def _limit_only_classes(
             marks.append(_read_mark(path, event, row))
         if not is_empty_mark:  # A zero-length mark must not count as background in training.
             events.append(event)
-    if not events:  # The table had only zero-length marks, which list classes but cover no time.
+    if not (
+        events or observation.replaces
+    ):  # The table had only zero-length marks, which list classes but cover no time.
         return Annotations([])
     observation = observation._replace(events=events)
     return _limit_classes(path, observation, Review(marks), classes)

@@ -1,10 +1,9 @@
-"""Parse numbers and times from spreadsheets: thousands separators and fractions of a day."""
+"""Parse numbers and times from spreadsheets: decimal marks and thousands separators."""
 
 import re
 import unicodedata
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from itertools import product
 from pathlib import Path
 
 import numpy as np
@@ -13,10 +12,8 @@ from pipelines.io.arrays import DoubleArray
 from pipelines.io.csv_rows import CsvRow, cell_text
 from pipelines.io.errors import DatasetError
 from pipelines.labs.annotations.cells import UNCLEAR, is_missing
-from pipelines.labs.annotations.timed_events import SECONDS_IN, parse_seconds, seconds_text
+from pipelines.labs.annotations.timed_events import SECONDS_IN, parse_seconds
 
-# Lower bound of an event's duration: one frame of a high-speed camera.
-SHORTEST_SECONDS = 1 / 240
 _NUMBER = re.compile(r"(?=.*\d)\d*[.,]?\d*([eE][+-]?\d+)?")
 _THOUSANDS = re.compile(r"[1-9]\d{0,2}([.,'\u2019\s])\d{3}(\1\d{3})*(?P<rest>(?!\1)[.,]\d+)?")
 # Ambiguous: 1.234 may have a decimal point or a thousands separator.
@@ -36,7 +33,11 @@ def time_reader(
     if {*units.values()} == {"seconds"}:
         if not decimal_marks:
             _check_order(path, rows)
-        if _are_days(rows, [*units]) is None:
+        numbers = [*filter(_NUMBER.fullmatch, texts)]
+        if (
+            any(re.search(r"[.,]\d{7}", text) for text in numbers)
+            and max(map(_number, numbers)) < 1
+        ):
             raise DatasetError(
                 f"{path} line {rows[0].line}: expected times in seconds, found "
                 f"{rows[0].values['start']} and nothing above 1. If a spreadsheet converted clock "
@@ -139,31 +140,6 @@ def _check_order(path: Path, rows: Sequence[CsvRow]) -> None:
                 f"{re.sub('[.,]', '', start)}, or {start} s if it is a little more than a second"
             )
         former[video] = start
-
-
-def without_days(rows: Sequence[CsvRow], columns: Sequence[str]) -> list[CsvRow]:
-    """Convert fractions of a day, a spreadsheet's representation of 0:00:50, to seconds."""
-    if not _are_days(rows, columns):
-        return [*rows]
-    converted = [CsvRow(line, {**values}) for line, values in rows]
-    for (_, values), name in product(converted, columns):
-        if _NUMBER.fullmatch(values[name]):
-            values[name] = seconds_text(_number(values[name]) * SECONDS_IN["days"])
-    return converted
-
-
-def _are_days(rows: Sequence[CsvRow], columns: Sequence[str]) -> bool | None:
-    """Return whether the times are fractions of a day, or None if they could also be seconds."""
-    lengths, digits = [0.0], 0
-    for row in rows:
-        texts = {name: row.values[name] for name in columns if _NUMBER.fullmatch(row.values[name])}
-        numbers = {name: _number(text) for name, text in texts.items()}
-        if max(numbers.values(), default=0) >= 1:
-            return False
-        digits = max([digits, *(len(re.split("[.,]", text)[-1]) for text in texts.values())])
-        if len(numbers) > 1:
-            lengths.append(numbers.get("duration", max(numbers.values()) - min(numbers.values())))
-    return (0 < max(lengths) < SHORTEST_SECONDS or None) if digits > 6 else False
 
 
 def _number(text: str) -> float:

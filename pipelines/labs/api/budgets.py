@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Sequence
+from functools import partial
 from itertools import chain
 from pathlib import Path
 
@@ -9,7 +10,6 @@ import pandas as pd
 
 from pipelines.io.atomic import sibling
 from pipelines.io.errors import ConfigError, check_one_of, listed, not_among, option, warn_of_unused
-from pipelines.io.natural_order import natural_order
 from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.labs.annotations.answers import has_answers
 from pipelines.labs.annotations.assumptions import Assumption
@@ -33,6 +33,7 @@ from pipelines.labs.observations.caveats import check_absences, check_sidecars
 from pipelines.labs.observations.criterion import apply_criterion, choose_criterion
 from pipelines.labs.observations.reading import BudgetInput, read_observations
 from pipelines.labs.observations.review_methods import describe_methods
+from pipelines.labs.observations.study_tables import write_tables
 from pipelines.labs.observations.time_budget import COLUMNS, Budget, budget_bytes
 from pipelines.labs.observations.variables import find_variable
 from pipelines.labs.studies.study_videos import match_given_videos
@@ -54,7 +55,7 @@ def time_budget(
     modifiers: bool = False,
     frame_rate: float | None = None,
     tiers: Names = (),
-    zeros: str = "companions",
+    zeros: str = "",
     min_gap: float = 0.0,
     min_bout: float = 0.0,
     variables: pd.DataFrame | str | Path | None = None,
@@ -62,6 +63,7 @@ def time_budget(
     recordings: Names = (),
     independent: str = "",
     trial: str = "",
+    tables: str | Path | None = None,
 ) -> pd.DataFrame:
     """Compute the count, duration and latency of each behaviour, as `motion budget` does.
 
@@ -79,7 +81,7 @@ def time_budget(
         tiers: Names of the ELAN tiers to read; * is a wildcard.
         zeros: Which subjects without events in a recording count as observed, unless the file lists
             them: "companions" (those that share any video with a subject that has events here),
-            "all" subjects of the file, or "none".
+            "all" subjects of the file, or "none". By default, [study.yaml](studies.md) says so.
         min_gap: Merge the events of a behaviour across gaps below this many seconds.
         min_bout: Then drop bouts below this many seconds.
         variables: A CSV file or DataFrame with the column `video`, `subject` or both. Its other
@@ -91,6 +93,7 @@ def time_budget(
             are one unit.
         trial: A variable, or `boris_observation`. Videos that share a value are consecutive parts
             of [one trial](budgets.md#trials-in-several-files), and get one budget.
+        tables: A folder for [the events and the observed time](studies.md#two-tables), as read.
 
     Returns:
         A row per recording, subject, class and time bin; bin 0 is the whole recording. Recordings
@@ -104,7 +107,7 @@ def time_budget(
         PipelineError: If the events can't be read, or `out` would overwrite other work.
     """
     check_number("bin_seconds", bin_seconds, MIN_BIN_SECONDS)
-    check_one_of("zeros", zeros, ZEROS)
+    check_one_of("zeros", zeros or "none", ZEROS)
     criterion = make_criterion(min_gap, min_bout)
     out = output_path(out, [".csv", ".svg", ".mp4"])
     if out and out.suffix == ".csv":
@@ -120,7 +123,9 @@ def time_budget(
     study = read_observations(
         source,
         zeros,
-        lambda videos: _select_recordings(sorted(videos, key=natural_order), names, out),
+        partial(_select_recordings, names=names, out=out)
+        if names or (out and out.suffix == ".mp4")
+        else None,
         make_variable_file(variables),
         trial,
     )
@@ -149,6 +154,8 @@ def time_budget(
         log.info("Methods: %s", methods)
     notes += caveats.validation
     rows, columns = budget.tabulate(bin_seconds)
+    if tables:
+        write_tables(Path(tables), budget.recordings)
     if out and out.suffix == ".csv":
         from pipelines.labs.web_pages.build_new_recordings_page import budget_report  # slow to load
 

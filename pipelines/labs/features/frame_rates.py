@@ -78,5 +78,5 @@ def on_frame_rate(
         f"{video.as_posix()} has another frame rate than the model expects: after subsampling and "
         f"without repeated frames, {unlike[len(unlike) // 2]:.3g} frames per second instead of "
         f"{'' if trained else 'the usual '}{expected}. Its results may be wrong, unless you train "
-        "with videos like it; see Frame rates in docs/recordings.md"
+        "with videos like it"
     ]

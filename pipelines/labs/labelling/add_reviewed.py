@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import chain, pairwise
+from itertools import chain
 from pathlib import Path
 
 from pipelines.io.atomic import sibling
@@ -12,11 +12,11 @@ from pipelines.io.system import command_line, relative
 from pipelines.io.written_files import check_replaceable, origin_of, write_files
 from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.annotations.edited_names import without_names
-from pipelines.labs.annotations.intervals import Span, seconds, shared, within
-from pipelines.labs.annotations.observation import CodingScheme, Mark, Observation, Review
+from pipelines.labs.annotations.intervals import Span, merged, seconds, within, without
+from pipelines.labs.annotations.observation import Observation
 from pipelines.labs.annotations.observed_file import read_sidecar
 from pipelines.labs.annotations.observed_table import BY_PERSON, ObservedTable, tabulate_observed
-from pipelines.labs.annotations.review_table import CLASSES, REVIEWED, STATUS, encode_classes
+from pipelines.labs.annotations.review_table import CLASSES, REVIEWED, STATUS, split_marks
 from pipelines.labs.annotations.skipped import warn_of_skipped
 from pipelines.labs.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.labs.datasets.csv_adapter import annotated, table_path
@@ -28,7 +28,6 @@ from pipelines.labs.observations.reading import read_observations
 from pipelines.labs.observations.scored_recording import ScoredRecording
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.studies.event_labels import EventTable, read_editable, read_rows
-from pipelines.labs.studies.precedence import choose_observations
 from pipelines.labs.studies.search_tables import SearchTable
 from pipelines.labs.studies.study import StudySource
 from pipelines.labs.studies.study_videos import is_same_entry, locate
@@ -170,43 +169,30 @@ class _Overlaps:
         for file in videos:
             parts = [part for part in copies if part.file == file]
             times[file] = _list_time(tabulate_observed(parts, labels))
-        candidates = [self._describe(file, time, times) for file, time in times.items()]
-        # Of two independent reviews, the one with more marked time is preferred.
-        candidates.sort(key=lambda part: round(seconds(part.intervals), 2))
-        counted = choose_observations(candidates, {file: {*times[file]} for file in times})
-        remaining = {
-            file: _list_time(
-                tabulate_observed([part for part in counted if part.file == file], labels)
-            )
-            for file in times
-        }
+        continued = {file: {*(origin_of(file) or {}).get("continued", ())} for file in videos}
+        continued[self._out] = {*self._continued}
+
+        def rank(file: Path) -> tuple[int, float]:
+            """Prefer a later round and, of independent reviews, the one with more marked time."""
+            num_earlier = sum(other.name in continued[file] for other in times if other != file)
+            return num_earlier, round(seconds(merged(chain(*times[file].values()))), 2)
+
+        remaining, taken = dict[Path, TimeByClass](), defaultdict[str, list[Span]](list)
+        for file in sorted(times, key=rank)[::-1]:
+            remaining[file] = {}
+            is_replaced = file != self._out and self._continued.get(file.name)
+            for label, spans in () if is_replaced else times[file].items():
+                if rest := without(spans, taken[label]):
+                    remaining[file][label], taken[label] = rest, merged(taken[label] + rest)
         for file, video in videos.items():
             if remaining[file] != times[file]:
                 self.replaced[file][locate(Path(video))] = remaining[file]
                 self.lines.append(f"This review of {video} replaces that in {file}")
         return remaining[self._out]
 
-    def _describe(self, file: Path, time: TimeByClass, files: Iterable[Path]) -> Observation:
-        """Wrap a table's reviewed time as an observation, for `choose_observations` to rank."""
-        by_name = self._continued
-        if file != self._out:
-            names = {*(origin_of(file) or {}).get("continued", ())}
-            by_name = dict.fromkeys(() if file.name in self._continued else names, False)
-        continued = {old: by_name[old.name] for old in files if old.name in by_name and old != file}
-        marks = [Mark(*span, frozenset([label])) for label in time for span in time[label]]
-        review, scheme = Review(marks, continued=continued), CodingScheme.closed(time, ())
-        return Observation("", scheme=scheme, file=file, review=review).labelled_in(time)
-
 
 def _list_time(table: ObservedTable) -> TimeByClass:
     return {row.label: table.time(label=row.label) for row in table.rows}
-
-
-def _list_marks(time: TimeByClass) -> Iterator[tuple[Span, str]]:
-    """Split the reviewed time where its classes change; yield each interval with its classes."""
-    for span in pairwise(sorted({*chain(*chain(*time.values()))})):
-        if labels := [label for label in time if shared([span], time[label])]:
-            yield span, encode_classes(labels)
 
 
 def _trim_copy(path: Path, root: Path, remaining: Mapping[Path, TimeByClass]) -> None:
@@ -219,7 +205,7 @@ def _trim_copy(path: Path, root: Path, remaining: Mapping[Path, TimeByClass]) ->
             rows.append(cells)
             continue
         if entry.label == NOTHING:
-            pieces = [*_list_marks(time)]
+            pieces = [*split_marks(time)]
         else:
             by_key = {class_key(label): spans for label, spans in time.items()}
             pieces = [(span, "") for span in by_key.get(class_key(entry.label), ())]
@@ -291,7 +277,7 @@ def _list_rows(recording: ScoredRecording, out: Path) -> Iterator[dict[str, str]
     variables = dict(chain(*(part.variables.items() for part in recording.observations)))
     rows = [
         (Event(*span, NOTHING, subject), REVIEWED, classes)
-        for span, classes in _list_marks(_list_time(table))
+        for span, classes in split_marks(_list_time(table))
         for subject in table.subjects
     ]
     rows += [(event, "", "") for event in recording.events]

@@ -143,9 +143,11 @@ class Editor:
             is_outdated = edit.version and edit.version != version
             if is_outdated or self._is_deleted_review(item.table):
                 raise OutdatedEditError(item.table.path)
+            if self._playlist.before_edit and not self._edited_indices:
+                self._playlist.before_edit()
             if self._playlist.is_review and index not in self._edited_indices:
                 record_blinding(item)
-                self._edited_indices.add(index)
+            self._edited_indices.add(index)
             with open_journal(item).recording():
                 version = item.table.edit(item.path, edit.removed, edit.added, edit.version)
             self._last_edit = index, sent, version

@@ -333,7 +333,9 @@ def prepare(model_path: Path, options: CsvOptions, label: str = "") -> Asking:
             f"{root}: expected the folder that the model was trained on, found no annotated "
             "recording there. Move new recordings into that folder, so that their answers count"
         )
-    warn_of_assumptions([*dataset.assumptions, *review_times(dataset.sources.values())])
+    warn_of_assumptions(
+        [*dataset.assumptions, *review_times(dataset.sources.values(), Path(options.root))]
+    )
     return Asking(model, root, dataset.recordings, label, results_of(model_path))
 
 

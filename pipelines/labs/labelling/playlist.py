@@ -1,8 +1,9 @@
 """The recordings that the editor opens for annotation, each with the table of its events."""
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
@@ -15,8 +16,16 @@ from pipelines.labs.annotations.columns import EVENT_COLUMNS, event_columns
 from pipelines.labs.annotations.observation import StudyRecording
 from pipelines.labs.annotations.observed_file import Miss
 from pipelines.labs.datasets.csv_adapter import annotated, table_path
-from pipelines.labs.studies.annotation_files import USUAL_TABLE
+from pipelines.labs.studies.annotation_files import READ, USUAL_TABLE
+from pipelines.labs.studies.copied_rows import list_copied_rows
 from pipelines.labs.studies.event_labels import EventTable, is_blank_clip_table
+from pipelines.labs.studies.study_file import StudyFile, store_answers
+from pipelines.labs.studies.study_scope import (
+    NOT_ANNOTATED,
+    find_tables_above,
+    is_below,
+    make_video_question,
+)
 from pipelines.labs.studies.study_time import review_times
 from pipelines.labs.studies.study_videos import locate
 from pipelines.labs.tracks.recording_times import check_recording_rate, recording_length
@@ -46,12 +55,13 @@ class Playlist(NamedTuple):
     classes: Sequence[str] = ()  # Classes that the editor offers even if they have no events.
     point_classes: Sequence[str] = ()
     is_review: bool = False
+    before_edit: Callable[[], object] | None = None  # Called once, before the first edit.
 
 
 def has_recordings(options: CsvOptions) -> bool:
     """Tell a folder of recordings from one of clips: by its annotations, or else by length."""
     root = Path(options.root)
-    if annotated(options).recordings:
+    if annotated(options).recordings or find_tables_above(root):
         return True
     table = table_path(root, options)
     if table.is_file() and not is_blank_clip_table(table):
@@ -70,7 +80,12 @@ def open_annotations(path: Path, options: CsvOptions) -> Playlist:
     videos = recordings_below(path) if path.is_dir() else [path]
     if not videos:
         raise ConfigError(f"{path}: expected videos or track files, found none")
-    dataset = annotated(options)
+    root, is_usual = Path(options.root), options.annotations == USUAL_TABLE
+    if is_usual and not annotated(options).recordings and (above := find_tables_above(root)):
+        store_answers(StudyFile(root).path, dict.fromkeys(above, READ))
+    dataset, answers = annotated(options), StudyFile(root)
+    events = [event for recording in dataset.recordings for event in recording.events]
+    classes = {event.label for event in events}
     sources = {locate(Path(source.name)): source for source in dataset.sources.values()}
     if path.is_dir():
         # Also open videos that a table names but the folder listing omits, such as a.MTS beside
@@ -85,9 +100,15 @@ def open_annotations(path: Path, options: CsvOptions) -> Playlist:
         recording = sources.get(locate(video)) or StudyRecording(video.as_posix(), video, [])
         try:
             file = _choose_table(video, options, recording)
-            table = tables.setdefault(file, EventTable(file, Path(options.root)))
-            _check_editable(video, recording, table)
+            table = tables.setdefault(
+                file,
+                EventTable(file, root if is_below(file, root) or not is_usual else file.parent),
+            )
+            table.read(video)
             seconds = _measure_length(video)
+            table.copies[video] = list_copied_rows(
+                recording._replace(name=video.as_posix()), table, classes, seconds, answers
+            )
         except (ConfigError, *RECORDING_ERRORS) as error:
             problems.append(error)
         else:
@@ -97,21 +118,15 @@ def open_annotations(path: Path, options: CsvOptions) -> Playlist:
         raise problems[0]
     for problem in dict.fromkeys(map(str, problems)):
         log.warning("Left out: %s", problem)
-    warn_of_assumptions([*dataset.assumptions, *review_times(opened)])
-    events = [event for recording in dataset.recordings for event in recording.events]
-    classes = {event.label for event in events}
+    warn_of_assumptions([*dataset.assumptions, *review_times(opened, root)])
     states = {event.label for event in events if event.end > event.start}
-    return Playlist(items, sorted(classes), sorted(classes - states))
-
-
-def _check_editable(video: Path, recording: StudyRecording, table: EventTable) -> None:
-    is_annotated = any(part.events or part.is_complete for part in recording.observations)
-    if not table.read(video) and is_annotated:
-        raise ConfigError(
-            f"{recording.files[0]} has annotations of {video.name}, which would be ignored once "
-            f"{table.path.name} has rows for it. Correct them in the program that wrote "
-            "them, give an event table in --table, or move the file to another folder"
-        )
+    playlist = Playlist(items, sorted(classes), sorted(classes - states))
+    if dataset.recordings or not is_usual or len(items) == 1:
+        return playlist
+    # In a study that begins here, a video without rows is one that nobody has annotated yet.
+    questions = (make_video_question(item.path, answers) for item in items)
+    unannotated = dict.fromkeys(questions, NOT_ANNOTATED)
+    return playlist._replace(before_edit=partial(store_answers, answers.path, unannotated))
 
 
 def _measure_length(video: Path) -> float:
@@ -126,14 +141,12 @@ def _measure_length(video: Path) -> float:
 
 
 def _choose_table(video: Path, options: CsvOptions, recording: StudyRecording) -> Path:
-    """Return the table in which to save a video's events.
-
-    That is the dataset's table if training would ignore any other table for this video, and
-    otherwise the table beside the video.
-    """
+    """Return the table that has a video's events, or else the one beside the video."""
     table = table_path(Path(options.root), options)
     if options.annotations == USUAL_TABLE:
-        return table if table in recording.files else video.with_name(USUAL_TABLE)
+        files = [*recording.files, *recording.unused_files]
+        usual = (file for file in files if file == table or file.name == USUAL_TABLE)
+        return next(usual, video.with_name(USUAL_TABLE))
     if table.is_dir():
         return table / USUAL_TABLE
     if table.suffix.lower() not in TABLE_ENDINGS:

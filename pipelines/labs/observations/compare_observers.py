@@ -188,14 +188,18 @@ def read_pairs(
     independent: str = "",
 ) -> ComparisonInput:
     """Pair the recordings that both studies name, list the others, and warn of what was assumed."""
+    # Two folders side by side, such as anna/ and ben/, each hold one observer's files.
+    is_alone = (
+        first.path.is_dir() and second.path.is_dir() and first.path.parent == second.path.parent
+    )
+    table = variables.path if variables else None
     sources = [
-        one._replace(variables=variables.path if variables else None) for one in (first, second)
+        one._replace(variables=table, is_alone=is_alone, other_side=other.path)
+        for one, other in ((first, second), (second, first))
     ]
     studies, files = read_studies(sources, is_strict=False), f"{first.path} and {second.path}"
     with reporting_assumptions([*studies[0].assumptions, *studies[1].assumptions]) as assumptions:
         partners, skipped = _match_recordings(studies, (first.path, second.path), assumptions)
-        for side, study in enumerate(studies):
-            study.check_codings(both[side].name for both in partners)
         observations = [
             observation
             for study in studies
@@ -222,13 +226,16 @@ def read_pairs(
                 for recording in both
             ]
             placed = [
-                place_on_timeline(side, duration, assumptions, behaviours)
-                for side in reconcile(sides, assumptions)
+                place_on_timeline(side, duration, assumptions, study.answers, behaviours)
+                for side, study in zip(reconcile(sides, assumptions), studies, strict=True)
             ]
             if length_of(shared(*(observed_time(side, None, None) for side in placed))) < math.inf:
                 recordings.append((both[0].name, placed))
             else:
                 skipped[both[0].name] = _NO_LENGTH.format(option("videos"))
+        for study in studies:
+            placed_names = {part.video for _, sides in recordings for part in chain(*sides)}
+            study.answers.check_answered(placed_names | {one.name for one in chain(*partners)})
         if skipped and not recordings:
             raise DatasetError(
                 "\n".join([f"{files} can't be compared", *skipped_notes(skipped)[:3]])
@@ -342,13 +349,13 @@ def _score_sides(
     assumptions += report_marker_subjects(studies[0] + studies[1])
     labels = sorted({event.label for part in chain(*chain(*studies)) for event in part.events})
     labels = labels or [NOTHING]  # Observers may agree that there was no event.
-    completed = (add_subjects(study, "companions", [], is_strict=False) for study in studies)
+    completed = (add_subjects(study, "companions") for study in studies)
     for (name, sides), *with_subjects in zip(recordings, *completed, strict=True):
         if not _share_subjects(name, with_subjects, markers):
             yield _ScoredSides(name, [ScoredRecording.of(side, labels) for side in sides], True)
             continue
         both, animals = [*chain(*sides)], sorted(list_subjects(chain(*with_subjects)))
-        subjectless = find_subjectless(both, markers, assumptions)
+        subjectless = find_subjectless(both, markers)
         scored = [score_animals(side, labels, animals, subjectless, markers) for side in sides]
         text = "compared as observed, with no events. If it was absent, list those present"
         presumed = {*scored[0].observed.subjects} & {*scored[1].observed.subjects}

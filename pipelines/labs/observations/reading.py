@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError, did_you_mean, listed, option
+from pipelines.io.natural_order import natural_order
 from pipelines.labs.annotations.assumptions import Assumption, reporting_assumptions
 from pipelines.labs.annotations.observation import Observation, behaviour_of
 from pipelines.labs.annotations.observed_table import list_subjects
@@ -18,6 +19,7 @@ from pipelines.labs.observations.subjects import (
     add_subjects,
     find_markers,
     find_subjectless,
+    name_subjectless,
     report_marker_subjects,
     score_animals,
 )
@@ -27,8 +29,9 @@ from pipelines.labs.observations.trials import (
     report_changing_animals,
     report_split_observations,
 )
-from pipelines.labs.observations.variables import ADD_EMPTY, VariableTable
+from pipelines.labs.observations.variables import VariableTable
 from pipelines.labs.studies.study import Study, StudySource, read_study
+from pipelines.labs.studies.study_file import Question, StudyFile
 from pipelines.labs.studies.study_time import (
     Duration,
     check_player_times,
@@ -38,7 +41,6 @@ from pipelines.labs.studies.study_time import (
 from pipelines.labs.tracks.settings_review import review_settings
 from pipelines.labs.tracks.track_files import TRACK_FORMATS
 from pipelines.video.tracker_names import is_track_file
-from pipelines.video.video_names import matching_names
 
 
 class BudgetInput(NamedTuple):
@@ -47,26 +49,29 @@ class BudgetInput(NamedTuple):
     assumptions: Sequence[Assumption]
     classes: Sequence[str]
     selected: Sequence[str]  # the videos that get rows
-    table: VariableTable | None = None
+    table: VariableTable | None
+    answers: StudyFile
 
 
 def read_observations(
     source: StudySource,
-    zeros: str = "companions",
-    select: Callable[[list[str]], list[str]] = list,
+    zeros: str = "",
+    select: Callable[[list[str]], list[str]] | None = None,
     variables: EventFile | None = None,
     trial: str = "",
 ) -> BudgetInput:
     """Read the recordings whose length is known, and warn of what was assumed.
 
-    The videos that `select` leaves out cause no warning or refusal. Videos that share a value of
+    The videos that `select` leaves out cause no warning or question. Videos that share a value of
     the column `trial` become one recording, which is selected if any of them is.
     """
     study = read_study(
         source._replace(variables=variables.path if variables else None), is_strict=False
     )
     with reporting_assumptions(study.assumptions) as assumptions:
+        answers = study.answers
         if not study.recordings:
+            answers.check_answered()
             raise DatasetError(
                 f"{source.path}: expected events of one or more recordings, found none"
             )
@@ -75,11 +80,10 @@ def read_observations(
         behaviours = study.list_behaviours()
         by_video = {
             duration.name: place_on_timeline(
-                study.recordings[name].observations, duration, assumptions, behaviours
+                study.recordings[name].observations, duration, assumptions, answers, behaviours
             )
             for name, duration in durations.items()
         }
-        assumptions += _report_unnamed(study, source)
         classes = _list_classes([*chain(*by_video.values())])
         table = VariableTable(variables, [*by_video]) if variables else None
         if trial:
@@ -89,20 +93,27 @@ def read_observations(
             )
             _check_any_usable(bool(trials), skipped, source)
             unusable |= skipped
-            scored = _score_trials(trials, classes, zeros, assumptions)
+            scored = _score_trials(trials, classes, zeros, answers, assumptions)
             assumptions += chain(*map(report_changing_animals, scored))
         else:
             assumptions += report_split_observations(chain(*by_video.values()))
-            scored = _score([*by_video.values()], classes, zeros, assumptions)
+            scored = _score([*by_video.values()], classes, zeros, answers, assumptions)
         name_of = {video: recording.video for recording in scored for video in recording.videos}
-        selected = dict.fromkeys(name_of[video] for video in select([*name_of]))
+        selected = dict.fromkeys(
+            name_of[video] for video in (select or list)(sorted(name_of, key=natural_order))
+        )
         excluded = {video for video, name in name_of.items() if name not in selected}
         included = [name for name in durations if durations[name].name not in excluded]
-        study.check_codings(included)
+        for name, problem in unusable.items():
+            text = f"{name}: {problem}. Or leave it out:"
+            answers.ask(Question("unusable_videos", answers.name(name), text, ("skip",), name))
+        answers.check_answered(
+            {*included, *selected, *name_of.keys() - excluded} if select else None
+        )
         check_player_times(study.recordings[name] for name in included)
         assumptions[:] = [note for note in assumptions if note.where not in excluded]
     return BudgetInput(
-        scored, {**study.skipped, **unusable}, assumptions, classes, [*selected], table
+        scored, {**study.skipped, **unusable}, assumptions, classes, [*selected], table, answers
     )
 
 
@@ -113,9 +124,13 @@ def _check_any_usable(has_any: bool, unusable: Skipped, source: StudySource) -> 
 
 
 def _score_trials(
-    trials: Sequence[Trial], classes: Sequence[str], zeros: str, assumptions: list[Assumption]
+    trials: Sequence[Trial],
+    classes: Sequence[str],
+    zeros: str,
+    answers: StudyFile,
+    assumptions: list[Assumption],
 ) -> list[ScoredRecording]:
-    scored = _score([trial.join() for trial in trials], classes, zeros, assumptions)
+    scored = _score([trial.join() for trial in trials], classes, zeros, answers, assumptions)
     return [
         recording._replace(parts=trial.parts, observations=[*chain(*trial.by_video.values())])
         for recording, trial in zip(scored, trials, strict=True)
@@ -126,13 +141,15 @@ def _score(
     recordings: Sequence[Sequence[Observation]],
     classes: Sequence[str],
     zeros: str,
+    answers: StudyFile,
     assumptions: list[Assumption],
 ) -> list[ScoredRecording]:
     scored, markers = [], find_markers(recordings)
     assumptions += report_marker_subjects(recordings)
-    for observations in add_subjects(recordings, zeros, assumptions):
+    named = [name_subjectless(observations, markers, answers) for observations in recordings]
+    for observations in add_subjects(named, zeros, answers):
         animals = list_subjects(observations)
-        subjectless = find_subjectless(observations, markers, assumptions)
+        subjectless = find_subjectless(observations, markers)
         recording = score_animals(observations, classes, animals, subjectless, markers)
         scored.append(recording)
         text = "no rows, since no behaviour was observed for this animal"
@@ -178,15 +195,6 @@ def _measure_durations(
             problem = f"it can't be used ({error})"
         unusable[name] = f"a time budget needs the length of the video, but {problem}"
     return durations, unusable
-
-
-def _report_unnamed(study: Study, source: StudySource) -> list[Assumption]:
-    """Report the given videos that the study does not name."""
-    skipped_videos = (video for _, video in matching_names(study.skipped, source.videos))
-    named = {Path(name).resolve() for name in (*study.recordings, *skipped_videos)}
-    text = f"left out, since {source.path} does not name it. If it has no events, {ADD_EMPTY}"
-    unnamed = [video for video in source.videos if Path(video).resolve() not in named]
-    return [Assumption("video", text, video) for video in unnamed]
 
 
 def _list_classes(observations: Sequence[Observation]) -> list[str]:

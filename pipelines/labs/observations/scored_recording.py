@@ -8,7 +8,7 @@ from pipelines.labs.annotations.intervals import Span, seconds, shared, within
 from pipelines.labs.annotations.observation import Observation
 from pipelines.labs.annotations.observed_table import ObservedTable, Source, tabulate_observed
 from pipelines.labs.annotations.timed_events import Event, PlacedVideo
-from pipelines.labs.studies.precedence import collect_events
+from pipelines.labs.studies.review_rounds import collect_events
 
 # Times are rounded, so a review of a whole recording may end this much too early.
 ROUNDING_SECONDS = 0.01

@@ -1,7 +1,7 @@
 """Decide which subjects were observed where a file does not list them, and for which classes."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import chain
 from pathlib import Path
 
@@ -15,6 +15,8 @@ from pipelines.labs.annotations.observed_table import (
 )
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.observations.scored_recording import ScoredRecording
+from pipelines.labs.studies.study_file import Question, StudyFile
+from pipelines.labs.studies.study_recordings import NOT_OBSERVED, ZERO
 
 
 def find_markers(recordings: Sequence[Sequence[Observation]]) -> set[str]:
@@ -75,48 +77,63 @@ def score_animals(
     return recording._replace(observed=ObservedTable(unnamed.rows + recording.observed.rows))
 
 
-def find_subjectless(
-    observations: Sequence[Observation], markers: set[str], assumptions: list[Assumption]
-) -> set[str]:
-    """Return and report the animals' behaviours that lack a subject in some of these events."""
-    events = chain(*(observation.events for observation in observations))
-    labels = {event.label for event in events if not event.subject} - markers
-    for label in sorted(labels) if any(list_subjects(observations)) else ():
-        text = f"events of {label} without a subject count as one more animal. Give them a subject"
-        assumptions.append(Assumption("subject", text, Path(observations[0].video).name))
-    return labels
+def find_subjectless(observations: Sequence[Observation], markers: set[str]) -> set[str]:
+    """Return the animals' behaviours that lack a subject in some of these events."""
+    return {e.label for part in observations for e in part.events if not e.subject} - markers
+
+
+def name_subjectless(
+    observations: Sequence[Observation], markers: set[str], answers: StudyFile
+) -> Sequence[Observation]:
+    """Ask whose events have no subject, in a recording whose other events have one."""
+    animals = sorted(filter(None, list_subjects(observations)))
+    if not (animals and (labels := find_subjectless(observations, markers))):
+        return observations
+    text = "Some events of these videos have no subject. Fill it in, or say whose they all are:"
+    video, choices = observations[0].video, (*animals, "another_animal")
+    name = answers.ask(Question("without_subject", answers.name(video), text, choices, video))
+    if name not in animals:
+        return observations
+
+    def complete(event: Event) -> Event:
+        return event._replace(subject=event.subject or name) if event.label in labels else event
+
+    return [
+        part._replace(
+            events=[*map(complete, part.events)], skipped_subjects=part.skipped_subjects - {name}
+        )
+        if find_subjectless([part], markers)
+        else part
+        for part in observations
+    ]
 
 
 def add_subjects(
-    recordings: Sequence[Sequence[Observation]],
-    zeros: str,
-    assumptions: list[Assumption],
-    is_strict: bool = True,
+    recordings: Sequence[Sequence[Observation]], zeros: str, answers: StudyFile | None = None
 ) -> list[list[Observation]]:
-    """Fill in the observed subjects: those with events, and those that `zeros` adds.
+    """Fill in the observed subjects: those with events, and those that `zeros` or `answers` add.
 
-    Two subjects are companions if a file has both in some recording. If a subject's companions
-    never all appear together, their presence is unknown: raise, or without `is_strict` add none.
+    Two subjects are companions if some recording has events of both. If a subject's companions
+    never all appear together, their presence is unknown: raise, or without `answers` add none.
 
     >>> day1 = Observation("day1.mp4", [Event(1, 2, "feed", name) for name in ("female", "male")])
     >>> day2 = Observation("day2.mp4", [Event(1, 2, "feed", "male")])
-    >>> add_subjects([[day1], [day2]], "companions", [])[1][0].subjects
+    >>> add_subjects([[day1], [day2]], "companions")[1][0].subjects
     ('female', 'male')
     """
     markers = find_markers(recordings)
 
-    def list_animals(events: Iterable[Event]) -> set[str]:
+    def list_animals(observations: Sequence[Observation]) -> set[str]:
+        events = chain(*((*part.events, *part.chapter.extents) for part in observations))
         return {event.subject for event in events if event.label not in markers}
 
-    by_video: defaultdict[tuple[Path, str], set[str]] = defaultdict(set)
     by_file: defaultdict[Path, set[str]] = defaultdict(set)
     for observation in chain(*recordings):
-        by_video[observation.file, observation.video] |= list_animals(observation.events)
         by_file[observation.file] |= observation.coded_subjects | observation.scheme.subjects
-    together = companions(by_video.values())
+    together = companions(map(list_animals, recordings))
     groups = {frozenset(group) for group in together.values()}
 
-    def complete(observation: Observation, coded: set[str]) -> Observation:
+    def complete(observation: Observation, coded: set[str], stated: set[str]) -> Observation:
         if observation.subjects:
             return observation
         usual = coded.union(*(together[subject] for subject in coded - {""}))
@@ -127,33 +144,27 @@ def add_subjects(
         is_unnamed_among_named = coded == {""} and any(together)
         presumed = frozenset() if is_unnamed_among_named else observation.presumed_subjects
         strangers = sorted(name for name in usual - coded - {""} if usual - {""} - together[name])
-        if strangers and zeros == "companions" and is_strict and not presumed:
+        if strangers and zeros in ("", "companions") and answers and not presumed:
             raise _unknown_presence(observation, strangers)
         watched = {
-            "companions": presumed or (coded if strangers else usual),
             "all": project_subjects or by_file[observation.file] | usual,
             "none": coded or {""},
-        }[zeros]
-        observation = observation._replace(
-            subjects=tuple(sorted(watched)), has_guessed_subjects=True
-        )
-        if zeros == "companions":
-            assumptions.extend(_report_guesses(observation, coded, usual))
-        if not coded and not any(watched) and any(by_file[observation.file]):
-            text = "without events, the subject is unknown"
-            assumptions.append(Assumption("subject", text, Path(observation.video).name))
-        return observation
+        }.get(zeros, presumed or (coded if strangers else usual))
+        if answers and coded and not zeros:
+            unseen = sorted(watched - coded - stated - {""})
+            watched -= {name for name in unseen if not _has_zeros(name, observation.video, answers)}
+        return observation._replace(subjects=tuple(sorted(watched)), has_guessed_subjects=True)
 
-    if zeros != "companions" and all(observation.subjects for observation in chain(*recordings)):
-        text = f"{option('zeros')} has no effect, since the files list the observed subjects"
-        assumptions.append(Assumption("subject", text))
-    completed = []
-    for observations in recordings:
-        coded = list_animals(
-            chain(*((*part.events, *part.chapter.extents) for part in observations))
-        )
-        completed.append([complete(observation, coded) for observation in observations])
-    return completed
+    return [
+        [complete(part, list_animals(parts), {*list_subjects(parts)}) for part in parts]
+        for parts in recordings
+    ]
+
+
+def _has_zeros(animal: str, video: str, answers: StudyFile) -> bool:
+    text = "These animals have no events, but their companions do. Zero, or not observed?"
+    item, choices = f"{animal} in {answers.name(video)}", (ZERO, NOT_OBSERVED)
+    return answers.ask(Question("without_events", item, text, choices, video)) == ZERO
 
 
 def _unknown_presence(observation: Observation, subjects: Sequence[str]) -> ConfigError:
@@ -164,24 +175,3 @@ def _unknown_presence(observation: Observation, subjects: Sequence[str]) -> Conf
         f"with a subject, the label nothing and no times, in BORIS by the variable "
         f"'{SUBJECTS_VARIABLE}'"
     )
-
-
-def _report_guesses(
-    observation: Observation, coded: set[str], usual: set[str]
-) -> Iterator[Assumption]:
-    """Report zeros for subjects without events, and missing rows for their `usual` companions."""
-    watched, video, zeros = {*observation.subjects}, Path(observation.video).name, option("zeros")
-    for subject in sorted(watched - coded - {""}):
-        text = f"counted as observed, with no events. If it was absent, set {zeros} to none"
-        yield Assumption("subject", text, f"{subject} in {video}")
-    if not observation.scheme.is_closed:
-        for subject in sorted(usual - watched - coded - {""}):
-            text = f"no rows, since its export omits it. If it was present, set {zeros} to all"
-            yield Assumption("subject", text, f"{subject} in {video}")
-    if observation.scheme.subjects - watched - {""}:
-        text = (
-            "a subject counts as observed only where it or a companion has events. If all were "
-            f"always present, set {zeros} to all; or list those present in BORIS's independent "
-            f"variable '{SUBJECTS_VARIABLE}'"
-        )
-        yield Assumption("subject", text, str(observation.file))

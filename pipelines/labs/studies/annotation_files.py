@@ -1,6 +1,6 @@
 """List a study's annotation files, and read each of them separately."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -14,20 +14,24 @@ from pipelines.labs.annotations.observation import Annotations, Readings
 from pipelines.labs.annotations.other_programs import NO_LABELS, PREDICTED, Unread, why_not_read
 from pipelines.labs.annotations.sheets import EventFile
 from pipelines.labs.annotations.table_names import PREDICTIONS, recording_name
+from pipelines.labs.studies.study_file import Question, StudyFile
 from pipelines.labs.tracks.track_files import without_track_files
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video import simba_project
-from pipelines.video.video_files import VIDEOS, NamedFiles, files_below, input_files
+from pipelines.video.video_files import files_below, input_files
 from pipelines.video.video_names import matching_names
 
 USUAL_TABLE = CsvOptions(root=".").annotations
+READ, IGNORE = "read", "ignore"
+# The columns of the tables of `motion budget --tables`, which are never read as annotations.
+TABLE_COLUMNS = ("source", "video", "subject", "label", "start", "end")
 
 
 class StudyFiles(NamedTuple):
     readings: Readings
     unread: Mapping[Path, Unread] = {}
     invalid: Sequence[str] = ()  # Error messages of the files that are left out.
-    table: Path = Path()  # The table that takes precedence over all other files.
+    outside: Mapping[tuple[Path, str], Path] = {}  # The videos of files outside the given folder.
 
 
 def list_files(path: Path) -> list[Path]:
@@ -44,76 +48,70 @@ def is_answers_table(path: Path) -> bool:
     return path.name == ANSWERS and has_answers(EventFile(path))
 
 
-def read_files(
-    path: Path,
-    open_file: Callable[[Path], EventFile],
-    is_for_training: bool,
-    variables: Path | None = None,
-) -> StudyFiles:
-    """Read an annotation file, or a folder of annotation files.
+def ask_about_file(
+    file: Path, text: str, answers: StudyFile, is_needed: bool = True, is_readable: bool = True
+) -> str:
+    choices = (READ, IGNORE) if is_readable else (IGNORE,)
+    return answers.ask(Question("files", answers.name(file), text, choices), is_needed)
 
-    For training, other programs' predictions and invalid files are left out, but the preferred
-    table must be valid. For other commands any invalid file is an error, since the totals would
-    lack its events.
+
+def read_files(
+    paths: Iterable[Path],
+    folder: Path,
+    open_file: Callable[[Path], EventFile],
+    answers: StudyFile,
+    is_training: bool,
+) -> StudyFiles:
+    """Read those files of a folder that have annotations.
+
+    A file that seems to have events but can't be read is a question, since totals would lack its
+    events. Training goes on without it, unless it is the editor's table.
     """
-    if path.suffix.lower() in VIDEOS.extensions and not path.is_dir():
-        raise ConfigError(
-            f"{path}: expected a file with events, found a video. `motion find` writes its events"
-        )
-    if path.is_file():
-        return StudyFiles({path: read_file(open_file(path))}, table=path)
-    table = Path(NamedFiles().find(str(path / USUAL_TABLE)) or path / USUAL_TABLE)
     readings, unread, invalid = {}, {}, []
-    for file in list_files(path):
+
+    def ask(file: Path, problem: str) -> None:
+        text = f"{problem}\nCorrect that, or ignore the file if it has no events of the study."
+        ask_about_file(file, text, answers, not is_training, is_readable=False)
+
+    for file in (path for path in paths if answers.get("files", answers.name(path)) != IGNORE):
         try:
-            if is_for_training and is_answers_table(file):
+            if is_training and is_answers_table(file):
                 continue
-            content = _read_in_folder(open_file(file), path)
+            content = _read_in_folder(open_file(file), folder)
         except DatasetError as error:
-            if file == table or not is_for_training:
+            if file.parent == folder and file.name.casefold() == USUAL_TABLE:
                 raise
+            ask(file, str(error))
             invalid.append(str(error))
             continue
         if isinstance(content, Annotations):
             readings[file] = content
         elif content:
             unread[file] = content
-    files = StudyFiles(readings, unread, invalid, table)
-    if is_for_training:
-        return files
-    others = {
-        file: why
-        for file, why in unread.items()
-        if not variables or file.resolve() != variables.resolve()
-    }
-    _refuse_unknown_labels(files._replace(unread=others), open_file)
-    return files if readings else _read_predictions(path, unread, open_file)
+    for file, reason in () if is_training else unread.items():
+        if _has_events(open_file(file), readings) if reason == NO_LABELS else reason.has_events:
+            ask(file, f"Not read ({reason.kind}): {reason.remedy}.")
+    return StudyFiles(readings, unread, invalid)
 
 
-def _refuse_unknown_labels(files: StudyFiles, open_file: Callable[[Path], EventFile]) -> None:
-    """Refuse a table of intervals that has no label column, if another column may hold labels."""
-    annotated = {name for reading in files.readings.values() for name in reading.videos}
-    parts = (part for reading in files.readings.values() for part in reading.observations)
+def _has_events(file: EventFile, readings: Readings) -> bool:
+    """Return whether another column of a table of intervals without labels may hold them."""
+    annotated = {name for reading in readings.values() for name in reading.videos}
+    parts = (part for reading in readings.values() for part in reading.observations)
     classes = {class_key(label) for part in parts for label in part.behaviours}
-    for file in (open_file(path) for path, reason in files.unread.items() if reason == NO_LABELS):
-        table = file.table(("start", "end"), event_columns)
-        # `motion predict --every` writes segments, which are no events.
-        if not list_leftover(table.columns) or {"predicted", "probability"} <= {*table.columns}:
-            continue
-        names = {row.values.get("video", recording_name(file.path)) for row in table.rows} - {""}
-        matches = matching_names(names, annotated)
-        cells = (class_key(text) for row in table.rows for text in row.values.values())
-        is_by_recording = "video" in table.columns and len(matches) == len(table.rows)
-        if is_by_recording and classes.isdisjoint(cells):
-            continue  # A table of variables, such as each recording's time of day.
-        if matches or any(map(file.find_video, names)):
-            raise DatasetError(
-                f"{file.path}: expected a column label, found none. Give that name to the column "
-                "of the classes or, if the table lists no events, move it out of the folder"
-            )
+    table = file.table(("start", "end"), event_columns)
+    # `motion predict --every` writes segments, which are no events.
+    if not list_leftover(table.columns) or {"predicted", "probability"} <= {*table.columns}:
+        return False
+    names = {row.values.get("video", recording_name(file.path)) for row in table.rows} - {""}
+    matches = matching_names(names, annotated)
+    cells = (class_key(text) for row in table.rows for text in row.values.values())
+    if "video" in table.columns and len(matches) == len(table.rows) and classes.isdisjoint(cells):
+        return False  # A table of variables, such as each recording's time of day.
+    return bool(matches) or any(map(file.find_video, names))
 
 
-def _read_predictions(
+def read_predictions(
     folder: Path, unread: Mapping[Path, Unread], open_file: Callable[[Path], EventFile]
 ) -> StudyFiles:
     """Read other programs' predictions, as a fallback for a folder without annotations."""
@@ -133,6 +131,8 @@ def _read_in_folder(file: EventFile, folder: Path) -> Annotations | Unread | Non
     path = file.path
     # SimBA's own predictions are read only if the user has named their folder.
     if path.parent.name == simba_project.PREDICTED and path.parent != folder:
+        return None
+    if path.suffix == ".csv" and file.beginning.startswith(",".join(TABLE_COLUMNS)):
         return None
     if not (file_format := format_of(file)):
         reason = why_not_read(path)

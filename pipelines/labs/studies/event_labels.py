@@ -7,7 +7,7 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.io.atomic import check_unedited, update_file, write_bytes
+from pipelines.io.atomic import check_unedited, rewrite_file, update_file
 from pipelines.io.csv_rows import CsvRow, Form, Table, csv_bytes, read_table
 from pipelines.io.errors import DatasetError, OutdatedEditError, listed
 from pipelines.io.file_identity import digest_if_present, digest_of
@@ -24,6 +24,7 @@ from pipelines.labs.annotations.observation import Annotations, Observation
 from pipelines.labs.annotations.review_table import (
     CLASSES,
     DISMISSED,
+    REPLACES,
     STATUS,
     decode_classes,
     encode_classes,
@@ -76,6 +77,8 @@ class EventTable:
         self._rows: list[Row] = []
         self._videos: dict[str, Path] = {}  # Each video's path, by its name in the table.
         self._versions: dict[Path, str] = {}  # Cached checksums of each video's rows.
+        # Each video's rows in other files. They are shown, and copied at the video's first edit.
+        self.copies: dict[Path, Sequence[Entry]] = {}
 
     def find_videos(self) -> dict[str, Path]:
         self._refresh()
@@ -83,7 +86,21 @@ class EventTable:
 
     def list_entries(self, video: Path) -> list[Entry]:
         names = self._list_names(video)
-        return [entry for entry, values in self._rows if values["video"] in names]
+        entries = [entry for entry, values in self._rows if values["video"] in names]
+        entries += (entry for entry, _ in self._list_copies(video))
+        # The browser must not delete the row that says which files this table replaces.
+        return [one for one in entries if one.label != NOTHING or not one.cells.get(REPLACES)]
+
+    def _list_copies(self, video: Path) -> list[Row]:
+        if not (copies := self.copies.get(video)):
+            return []
+        names, record = self._list_names(video), copies[-1].cells[REPLACES]
+        if any(
+            cells["video"] in names and cells.get(REPLACES) == record for _, cells in self._rows
+        ):
+            return []
+        name = names[0] if names else path_cell(self._name_video(video))
+        return [(entry, self._format(entry, name)) for entry in copies]
 
     def read(self, video: Path) -> list[Event]:
         return [entry.event for entry in self.list_entries(video)]
@@ -125,6 +142,11 @@ class EventTable:
             if not _is_mark(entry) or (classes := change(self._read_classes(values))) is None:
                 return row
             return _with_cells(row, {CLASSES: encode_classes(classes)})
+
+        # A new class is not observed in other files either, which only their copies can say.
+        for video in self.copies if change(None) else ():
+            if self._list_copies(video):
+                self.edit(video, [], [])
 
         def rewrite() -> None:
             if any(change(classes) != classes for _, classes in self.list_marks()):
@@ -168,10 +190,11 @@ class EventTable:
         names = self._list_names(video) or [path_cell(self._name_video(video))]
         if version and version != self._hash_rows(video):
             raise OutdatedEditError(self.path)
-        pending, position = Counter(entry.event for entry in removed), len(self._rows)
+        copies = self._list_copies(video)
+        pending, position = Counter(entry.event for entry in removed), len(self._rows + copies)
         rows: list[Row] = []
         old_rows: list[Row] = []
-        for entry, values in self._rows:
+        for entry, values in self._rows + copies:
             if values["video"] in names and pending[entry.event]:
                 pending[entry.event] -= 1
                 position = len(rows)
@@ -188,7 +211,7 @@ class EventTable:
             new_rows = [_with_cells(row, dict.fromkeys(shared_columns, "")) for row in new_rows]
         rows[position:position] = new_rows
         self._keep_shared_cells(rows, old_rows, shared_columns)
-        filled = (name for _, values in new_rows for name, text in values.items() if text)
+        filled = (name for _, values in copies + new_rows for name, text in values.items() if text)
         self._write(rows, [*filled])
         self._videos[names[0]] = video
 
@@ -196,7 +219,7 @@ class EventTable:
         columns = [*dict.fromkeys([*self._table.columns, *needed_columns])]
         content = csv_bytes(columns, (values for _, values in rows), self._table.form)
         check_unedited(self.path, self._digest or "")
-        write_bytes(self.path, content)
+        rewrite_file(self.path, content)
         # If the file was a generated table of clips, remove its hidden list of clips.
         record_path(self.path).unlink(missing_ok=True)
         self._rows, self._digest, self._versions = rows, digest_of(content), {}

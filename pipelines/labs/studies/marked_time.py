@@ -18,6 +18,7 @@ from pipelines.labs.annotations.intervals import (
 from pipelines.labs.annotations.observation import Observation, Review, behaviour_of
 from pipelines.labs.annotations.study_steps import Observations
 from pipelines.labs.annotations.timed_events import NOTHING, Event
+from pipelines.labs.studies.study_file import Question, StudyFile
 
 # Tolerance for times near the end: times are rounded, and final frames may be lost.
 SLACK_SECONDS = 2.0
@@ -52,26 +53,48 @@ def find_marked_part(observation: Observation) -> list[Span]:
 
 
 def limit_to_marks(
-    observations: Observations, classes: Collection[str], measure: Callable[[], tuple[float, float]]
-) -> Iterator[Observation]:
-    """Yield a recording's observations, limited to the marks of each coding pass and subject.
+    observations: Observations,
+    classes: Collection[str],
+    measure: Callable[[], tuple[float, float]],
+    answers: StudyFile,
+    is_needed: bool,
+) -> list[Observation]:
+    """Limit a recording's observations to the marks of each coding pass and subject.
 
+    If an event or an animal is outside the marks, ask; without an answer the whole video counts.
     `classes` are those of the whole study. `measure` returns the recording's length, and one
-    second, in the unit of the events. It is called only if every event is in a mark.
+    second, in the unit of the events.
     """
+    if not any(list_marks(part) for part in observations if not part.is_explicit):
+        return [*observations]
+    whole, marked = ([*_limit(observations, classes, measure, only)] for only in (False, True))
+    text = "These videos have marks, but an event or an animal outside them. What was observed?"
+    video, choices = observations[0].video, ("whole_video", "only_marks")
+    question = Question("outside_marks", answers.name(video), text, choices, video)
+    return marked if answers.ask(question, is_needed and whole != marked) == choices[1] else whole
+
+
+def _limit(
+    observations: Observations,
+    classes: Collection[str],
+    measure: Callable[[], tuple[float, float]],
+    only_marks: bool,
+) -> Iterator[Observation]:
     annotations = [part for part in observations if not part.is_explicit]
-    has_marks = any(is_mark(event) for part in annotations for event in part.events)
     for observation in observations:
         part = observation
-        if part.is_explicit or not has_marks:
+        if part.is_explicit:
             yield part
             continue
         in_pass = _list_pass(part, annotations)
+        has_interval = not list_marks(part) and all(end < ALWAYS[1] for _, end in part.intervals)
         # The events of an observation interval, as in BORIS, say nothing about the time outside it.
         codings = [
             other for other in in_pass if ALWAYS in other.intervals or ALWAYS not in part.intervals
         ]
-        annotated = _find_annotated_time([event for other in codings for event in other.events])
+        annotated = _find_annotated_time(
+            [e for other in codings for e in other.events], only_marks and not has_interval
+        )
         unmarked = {}
         for subject, spans in annotated.items():
             rest = without(part.intervals, spans)
@@ -151,30 +174,30 @@ def _are_one_pass(first: Observation, second: Observation) -> bool:
     return all(names & others or not (names and others) for names, others in (classes, subjects))
 
 
-def _find_annotated_time(events: Sequence[Event]) -> dict[str, list[Span]]:
+def _find_annotated_time(events: Sequence[Event], only_marks: bool) -> dict[str, list[Span]]:
     """Return the annotated time of each subject with its own marks; the key "" is for the rest.
 
-    The annotated time is the union of the marks, extended by the bouts that reach beyond a mark. If
-    an event is outside all marks, the whole recording counts as annotated:
+    That is the marks, extended by the bouts that reach beyond them. Without `only_marks`, it is the
+    whole recording if an event is outside all marks:
 
     >>> mark = Event(0, 60, "nothing")
-    >>> [_find_annotated_time([mark, Event(start, 62, "rear")]) for start in (55, 61)]
+    >>> [_find_annotated_time([mark, Event(start, 62, "rear")], False) for start in (55, 61)]
     [{'': [(0, 62)]}, {'': [(0.0, inf)]}]
     """
     marks = [*filter(is_mark, events)]
-    if all(mark.subject for mark in marks):
-        # An animal that is listed without a mark is not limited to the marks of other animals.
-        marked = {mark.subject for mark in marks}
-        marks += (event for event in events if lists_subject(event) and event.subject not in marked)
     focal_subjects, annotated = {mark.subject for mark in marks} - {""}, {}
+    has_other_animals = bool({event.subject for event in events} - focal_subjects - {""})
     for subject in sorted({"", *focal_subjects}):
-        spans = merged([mark for mark in marks if mark.subject in ("", subject)] or marks)
-        behaviours = [
+        spans = merged(mark for mark in marks if mark.subject in ("", subject))
+        if not spans and (only_marks or not has_other_animals):
+            spans = merged(marks)
+        bouts = [
             event
             for event in events
             if event.label != NOTHING
             and subject == (event.subject if event.subject in focal_subjects else "")
         ]
-        is_inside = spans and all(within([event], spans, is_closed=True) for event in behaviours)
-        annotated[subject] = merged([*spans, *behaviours]) if is_inside else [ALWAYS]
+        inside = [bout for bout in bouts if within([bout], spans, is_closed=True)]
+        is_limited = spans and (only_marks or inside == bouts)
+        annotated[subject] = merged([*spans, *inside]) if is_limited else [ALWAYS]
     return annotated

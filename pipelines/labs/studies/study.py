@@ -1,11 +1,13 @@
 """Read a study: from annotation files in any format to each recording's checked observations.
 
 `motion train`, `label`, `ask`, `budget` and `compare` all start here. No video is opened unless
-a time unit is in doubt, so that planning stays fast; `study_time` does the rest.
+a time unit is in doubt, so that planning stays fast; `study_time` does the rest. docs/studies.md
+has the rules.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
+from contextlib import suppress
 from fnmatch import fnmatchcase
 from functools import partial
 from itertools import chain
@@ -24,13 +26,12 @@ from pipelines.io.errors import (
 from pipelines.io.system import command_line
 from pipelines.labs.annotations.absences import find_absent_time, find_untimed_absences
 from pipelines.labs.annotations.assumptions import Assumption
-from pipelines.labs.annotations.event_files import STUDY_STEPS
+from pipelines.labs.annotations.event_files import STUDY_STEPS, read_file
 from pipelines.labs.annotations.intervals import ALWAYS
 from pipelines.labs.annotations.observation import (
     Annotations,
     Observation,
     Readings,
-    RivalCodingsError,
     StudyRecording,
 )
 from pipelines.labs.annotations.observed_file import observed_path
@@ -41,12 +42,38 @@ from pipelines.labs.annotations.skipped import Skipped
 from pipelines.labs.annotations.study_steps import Observations, Selection
 from pipelines.labs.annotations.table_names import recording_name
 from pipelines.labs.annotations.timed_events import Event
-from pipelines.labs.studies.annotation_files import StudyFiles, read_files
-from pipelines.labs.studies.precedence import drop_searches_with_review, keep_reviewed
+from pipelines.labs.studies.annotation_files import (
+    READ,
+    StudyFiles,
+    ask_about_file,
+    list_files,
+    read_files,
+    read_predictions,
+)
+from pipelines.labs.studies.review_rounds import drop_searches_with_review, keep_reviewed
 from pipelines.labs.studies.search_tables import add_decisions, report_changed_recordings
-from pipelines.labs.studies.study_recordings import combine_files, drop_lookalikes
+from pipelines.labs.studies.sources import digest_source, name_series
+from pipelines.labs.studies.study_file import StudyFile
+from pipelines.labs.studies.study_recordings import (
+    combine_files,
+    complete_classes,
+    find_lookalikes,
+    find_misplaced,
+    unify_names,
+)
+from pipelines.labs.studies.study_scope import (
+    ABOVE,
+    add_unannotated,
+    drop_named,
+    is_below,
+    list_videos,
+    read_outside,
+)
 from pipelines.labs.studies.study_time import check_default_rate
 from pipelines.labs.studies.study_videos import Matches, RecordingIndex, VideoMatcher
+from pipelines.video.tracker_names import is_track_file
+from pipelines.video.video_files import VIDEOS
+from pipelines.video.video_names import matching_names
 
 
 class StudySource(NamedTuple):
@@ -59,6 +86,8 @@ class StudySource(NamedTuple):
     dataset: Path | None = None
     annotations: Annotations | None = None  # In-memory content, instead of reading `path`.
     variables: Path | None = None  # The table of variables, which must not be read as events.
+    is_alone: bool = False  # Whether to leave out the study's files outside the folder `path`.
+    other_side: Path | None = None  # In a comparison: the file or folder of the other observer.
 
 
 class Study(NamedTuple):
@@ -69,21 +98,17 @@ class Study(NamedTuple):
     unread: Mapping[Path, Unread]  # Files that may have annotations in an unsupported format.
     invalid: Sequence[str]  # Error messages of the invalid files that training leaves out.
     dataset_index: RecordingIndex  # All recordings of a dataset, annotated or not.
-    conflicts: Mapping[str, str]  # Error message per recording whose annotations conflict.
+    answers: StudyFile
 
     def list_behaviours(self) -> set[str]:
         parts = chain(*(recording.observations for recording in self.recordings.values()))
         return set().union(*(part.behaviours for part in parts))
 
-    def check_codings(self, recordings: Iterable[str]) -> None:
-        if errors := [self.conflicts[name] for name in recordings if name in self.conflicts]:
-            raise RivalCodingsError(errors[0])
-
 
 def read_study(source: StudySource, is_strict: bool = True) -> Study:
     """Read a study's files, find their recordings, and combine the observations of each.
 
-    Without `is_strict`, the caller must call `check_codings` for the recordings that it uses.
+    Without `is_strict`, the caller must call `answers.check_answered`.
 
     Raises:
         PipelineError: If a file is invalid, a video's name is ambiguous, or a selection is empty.
@@ -94,7 +119,11 @@ def read_study(source: StudySource, is_strict: bool = True) -> Study:
 
 def read_studies(sources: Sequence[StudySource], is_strict: bool = True) -> list[Study]:
     """Do what `read_study` does for the sides of a comparison, with common classes and subjects."""
-    all_files = [*map(_read_source, sources)]
+    all_answers = [
+        StudyFile(source.path if source.path.is_dir() else source.dataset or source.path)
+        for source in sources
+    ]
+    all_files = [*map(_read_source, sources, all_answers, strict=True)]
     selections, on_selection = [source.selection for source in sources], list[Assumption]()
     all_readings: Sequence[Readings] = [files.readings for files in all_files]
     try:
@@ -107,11 +136,13 @@ def read_studies(sources: Sequence[StudySource], is_strict: bool = True) -> list
     _warn_of_unused_options(sources[0], all_readings)
     compared = [*map(_list_observations, all_readings)] if len(sources) > 1 else []
     studies = [
-        _assemble(source, files._replace(readings=readings), compared, [*on_selection])
-        for source, files, readings in zip(sources, all_files, all_readings, strict=True)
+        _assemble(source, files._replace(readings=readings), answers, compared, [*on_selection])
+        for source, files, readings, answers in zip(
+            sources, all_files, all_readings, all_answers, strict=True
+        )
     ]
     for study in studies if is_strict else ():
-        study.check_codings(study.recordings)
+        study.answers.check_answered()
     return studies
 
 
@@ -124,17 +155,66 @@ def _warn_of_unused_options(source: StudySource, studies: Sequence[Readings]) ->
         warn_of_unused(reason, frame_rate=source.frame_rate)
 
 
-def _read_source(source: StudySource) -> StudyFiles:
+def _read_source(source: StudySource, answers: StudyFile) -> StudyFiles:
+    path, is_training = source.path, bool(source.dataset)
     if source.annotations:
-        return StudyFiles({source.path: source.annotations})
+        return StudyFiles({path: source.annotations})
     find_video = _make_matcher(source, {}).find
     open_file = partial(EventFile, frame_rate=source.frame_rate, find_video=find_video)
-    return read_files(source.path, open_file, bool(source.dataset), source.variables)
+    if not path.is_dir():
+        if path.suffix.lower() in VIDEOS.extensions:
+            raise ConfigError(
+                f"{path}: expected a file with events, found a video. `motion find` writes its "
+                "events"
+            )
+        if path.is_file():
+            return StudyFiles({path: read_file(open_file(path))})
+    variables = source.variables and source.variables.resolve()
+    paths = [file for file in list_files(path) if not variables or file.resolve() != variables]
+    files = read_files(paths, path, open_file, answers, is_training)
+    # Without annotations or answers, a dataset's folder may be one of clips.
+    if (
+        path.is_dir()
+        and not source.is_alone
+        and (files.readings or answers.paths or not is_training)
+    ):
+        videos = _match(_make_matcher(source, files.readings), files, source, answers).paths
+        readings, outside = read_outside(
+            path, videos.values(), open_file, answers, is_training, source.other_side
+        )
+        files = files._replace(readings={**files.readings, **readings}, outside=outside)
+    if files.readings or is_training:
+        return files
+    if files.invalid:
+        raise DatasetError(files.invalid[0])
+    if any(question.text == ABOVE for question in answers.questions):
+        answers.check_answered()
+    return read_predictions(path, files.unread, open_file)
+
+
+def _match(
+    matcher: VideoMatcher, files: StudyFiles, source: StudySource, answers: StudyFile
+) -> Matches:
+    """Find the recordings near the given path, or else anywhere in the study."""
+    outside = {file for file, _ in files.outside}
+    inside = {file: reading for file, reading in files.readings.items() if file not in outside}
+    matches = matcher.match(inside)
+    if (
+        not source.dataset
+        and matches.list_unmatched(inside)
+        and not is_below(answers.folder, source.path)
+    ):
+        with suppress(DatasetError):  # A name that fits several videos stays unmatched.
+            in_study = VideoMatcher(answers.folder).match(inside).paths if answers.paths else {}
+            matches.paths = in_study | matches.paths
+    matches.paths |= files.outside
+    return matches
 
 
 def _assemble(
     source: StudySource,
     files: StudyFiles,
+    answers: StudyFile,
     compared: Sequence[Observations],
     assumptions: list[Assumption],
 ) -> Study:
@@ -142,43 +222,106 @@ def _assemble(
     matcher = _make_matcher(source, readings)
     for steps in STUDY_STEPS:
         readings = steps.choose_videos(readings, matcher.list_files_with_video, assumptions)
-    matches = matcher.match(readings)
+    matches = _match(matcher, files._replace(readings=readings), source, answers)
     for file, reading in readings.items():
         if reading.without_rate and not source.frame_rate:
             videos = {matches.paths.get((file, name)) for name in reading.without_rate}
             check_default_rate(file, sorted(filter(None, videos)), source.dataset)
-    missing, unread = matches.list_unmatched(readings), {**files.unread}
+    outside = {file for file, _ in files.outside}
+    inside = {file: reading for file, reading in readings.items() if file not in outside}
+    missing, unread = matches.list_unmatched(inside), {**files.unread}
     if source.dataset:
         unread |= {file: UNNAMED for file in missing if missing[file] == {recording_name(file)}}
     assumptions += [*_report_files(readings, unread), *matches.assumptions]
     assumptions += [*report_changed_recordings(matches.paths), *_report_emptied(readings, matches)]
 
-    observations: Observations = _place_in_recordings(readings, matches, not source.dataset)
+    paths = {path.as_posix(): path for path in matches.paths.values()}
+    observations = _place_in_recordings(
+        readings, matches, () if source.dataset else inside, source, answers
+    )
     observations = drop_searches_with_review(observations)
+    _refuse_without_sidecar(observations)
     if source.dataset:
         observations = [*_drop_unreviewed(observations, assumptions)]
     for steps in STUDY_STEPS:
         observations = steps.name_alike(observations, compared, assumptions)
-    observations = _select(drop_lookalikes(observations, assumptions), source)
-    recordings, conflicts = combine_files(
-        observations,
-        {path.as_posix(): path for path in matches.paths.values()},
-        files.table,
-        source.selection.splits_modifiers,
-        assumptions,
+    observations = _select(
+        _drop_doubtful(observations, paths, source, answers, assumptions), source
     )
-    for video in () if source.dataset else conflicts:
-        if len({part.name for part in observations if part.video == video} - {""}) > 1:
-            conflicts[video] += (
-                f". Or choose with {option('observations')} (in a comparison, "
-                f"{option('first_observations')} and {option('second_observations')})"
-            )
-    if source.dataset:
-        _refuse_unknown_edits(chain(*(recording.observations for recording in recordings.values())))
-    skipped = _list_skipped(readings, recordings)
+    observations = [*unify_names(observations, source.selection.splits_modifiers, assumptions)]
+    is_budget = not (source.dataset or compared)
+    if not compared:
+        unnamed = _list_unnamed(source, observations, matches, readings, answers)
+        paths |= {path.as_posix(): path for path in unnamed}
+        observations = [*add_unannotated(observations, unnamed, answers, is_budget, assumptions)]
+
+    def is_selected(part: Observation) -> bool:
+        return part.file in inside and not is_below(part.video, source.path)
+
+    recordings = combine_files(observations, paths, answers, is_selected, assumptions)
+    assumptions += complete_classes(recordings.values(), answers, is_budget)
+    skipped = _list_skipped(inside, recordings)
     return Study(
-        recordings, assumptions, skipped, missing, unread, files.invalid, matches.index, conflicts
+        recordings, assumptions, skipped, missing, unread, files.invalid, matches.index, answers
     )
+
+
+def _drop_doubtful(
+    observations: Observations,
+    paths: Mapping[str, Path],
+    source: StudySource,
+    answers: StudyFile,
+    assumptions: list[Assumption],
+) -> Observations:
+    """Ask about tables that may have other data, or be of another video. Training omits them."""
+    doubts = {
+        "may list zones or stimuli: it shares no class with the others": find_lookalikes(
+            observations
+        ),
+        "fits only a video in another folder": find_misplaced(observations, paths),
+    }
+    for doubt, files in doubts.items():
+        for file in sorted(files):
+            if ask_about_file(file, f"Each of these {doubt}.", answers, not source.dataset) != READ:
+                observations = [part for part in observations if part.file != file]
+                text = f"not read, since it {doubt}. To read it, say so in {answers.path}"
+                assumptions.append(Assumption("file", text, str(file)))
+    return observations
+
+
+def _list_unnamed(
+    source: StudySource,
+    observations: Observations,
+    matches: Matches,
+    readings: Readings,
+    answers: StudyFile,
+) -> set[Path]:
+    """Return the recordings that no file names, in the given folder or beside annotated ones."""
+    annotated = {Path(part.video) for part in observations if not part.is_detected}
+    is_of_one_video = source.annotations or any("*" in part.series for part in observations)
+    if not annotated or (is_of_one_video and not (source.path.is_dir() or source.dataset)):
+        return set()
+    named, videos = [*matches.paths.values()], [*map(Path, source.videos)]
+    if source.dataset or all(map(is_track_file, annotated)):
+        videos += (matches.index.root / path for path in matches.index.paths)
+    else:
+        folders = {path.parent for path in annotated.intersection(named)}
+        videos += (video for folder in folders for video in list_videos(folder, False))
+        videos += list_videos(source.path, True) if source.path.is_dir() else ()
+    names = [name for reading in readings.values() for name in reading.skipped]
+    names += (name for part in observations for name, _ in part.chapter.playlist)
+    if drop_named(videos, named) and source.path.is_file() and not source.dataset:
+        # Another file may annotate the other videos of the folder.
+        folder = source.path.parent
+        siblings = read_files(
+            filter(Path.is_file, folder.iterdir()), folder, EventFile, answers, True
+        )
+        names += (
+            part.video for part in _list_observations(siblings.readings) if not part.is_detected
+        )
+    unnamed = [path.as_posix() for path in drop_named(videos, named)]
+    names = [*{*names} - {name for _, name in matches.paths}]
+    return {*map(Path, {*unnamed} - {video for _, video in matching_names(names, unnamed)})}
 
 
 def _make_matcher(source: StudySource, readings: Readings) -> VideoMatcher:
@@ -198,19 +341,34 @@ def _list_observations(readings: Readings) -> list[Observation]:
 
 
 def _place_in_recordings(
-    readings: Readings, matches: Matches, keeps_missing: bool
-) -> list[Observation]:
-    """Set each observation's `video` to its matched recording, and `file` to its source."""
+    readings: Readings,
+    matches: Matches,
+    keeping_missing: Container[Path],
+    source: StudySource,
+    answers: StudyFile,
+) -> Observations:
+    """Set each observation's `video` to its matched recording, and say which source it is."""
     # A table may spell one video's name in several ways.
-    spellings = defaultdict(list)
+    spellings, counts = defaultdict(list), Counter(v.parent for v in {*matches.paths.values()})
     for file in sorted(readings):
-        for observation in _attach_search(readings[file]):
-            path = matches.paths.get((file, observation.video))
-            if path or keeps_missing:
-                video = path.as_posix() if path else observation.video.replace("\\", "/")
-                key = file, video, observation.name, observation.scheme, *observation.intervals
-                spellings[key].append(observation._replace(video=video, file=file))
-    return [_join(parts).clipped([ALWAYS]) for parts in spellings.values()]
+        is_of_one_video = len(readings[file].videos) == 1
+        for part in _attach_search(readings[file]):
+            path = matches.paths.get((file, part.video))
+            if path or file in keeping_missing:
+                video = path.as_posix() if path else part.video.replace("\\", "/")
+                # A video may have a folder of its own, as in cage1/top.mp4 and cage1/groom.csv.
+                folder = Path(video).parent
+                names = [
+                    Path(video).stem,
+                    Path(part.video).stem,
+                    folder.name * (counts[folder] == 1),
+                ]
+                series = name_series(answers.name(file), names * is_of_one_video)
+                key = file, video, part.name, part.scheme, *part.intervals
+                spellings[key].append(part._replace(video=video, file=file, series=series))
+    joined = (_join(parts).clipped([ALWAYS]) for parts in spellings.values())
+    splits_modifiers = source.selection.splits_modifiers
+    return [part._replace(digest=digest_source(part, splits_modifiers)) for part in joined]
 
 
 def _attach_search(reading: Annotations) -> Iterator[Observation]:
@@ -254,15 +412,16 @@ def _drop_unreviewed(
             yield observation
 
 
-def _refuse_unknown_edits(observations: Iterable[Observation]) -> None:
-    """Refuse detections without a sidecar, which alone tells whether they were corrected."""
+def _refuse_without_sidecar(observations: Observations) -> None:
+    """Refuse detections without the sidecar that says what was searched, and what was edited."""
     for part in observations:
-        if part.is_predicted and not (part.search or part.review or part.scheme.is_closed):
+        is_bare = part.is_predicted and not (part.search or part.scheme.is_closed)
+        if is_bare and not observed_path(part.file).exists():
             raise DatasetError(
                 f"{part.file}: expected annotations, found detections of `motion find` without "
-                f"their sidecar {observed_path(part.file).name}. Restore that, or move the file "
-                "out of the dataset. If a person has checked all its events, delete or rename the "
-                "column probability"
+                f"their sidecar {observed_path(part.file).name}, which lists what was searched. "
+                "Restore that. If a person has checked all events, delete or rename the column "
+                "probability"
             )
 
 
@@ -282,6 +441,7 @@ def _join(parts: Observations) -> Observation:
         marks=[mark for part in parts for mark in part.marks],
         subjects=tuple(dict.fromkeys(subjects)),
         group=next((part.group for part in reversed(parts) if part.group), ""),
+        replaces=dict(chain(*(part.replaces.items() for part in parts))),
         variables=dict(chain(*(part.variables.items() for part in parts))),
     )
 

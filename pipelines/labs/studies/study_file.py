@@ -6,13 +6,14 @@ Only the `motion` command prompts: it catches the error, stores the answers and 
 
 import os
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from pathlib import Path
+from textwrap import indent
 from typing import NamedTuple
 
 import yaml
 
-from pipelines.io.atomic import update_file, write_bytes
+from pipelines.io.atomic import rewrite_file, update_file
 from pipelines.io.errors import ConfigError, check_one_of, listed
 from pipelines.io.file_identity import digest_of
 from pipelines.io.system import absolute, relative
@@ -20,7 +21,7 @@ from pipelines.io.system import absolute, relative
 STUDY_FILE = "study.yaml"
 KEYS = (
     "files",
-    "videos_not_found",
+    "unusable_videos",
     "several_sources",
     "outside_marks",
     "videos_without_annotations",
@@ -37,13 +38,14 @@ class Question(NamedTuple):
     key: str  # One of `KEYS`.
     item: str  # What is asked about, such as a video; "" if the key has one answer.
     text: str  # Questions with the same text are asked together.
-    choices: Sequence[str] = ()  # Empty if any text is an answer.
+    choices: tuple[str, ...] = ()  # Empty if any text is an answer.
+    video: str = ""  # The recording concerned: a command that leaves it out doesn't ask.
 
 
 class OpenQuestionsError(ConfigError):
     def __init__(self, path: Path, questions: Iterable[Question]) -> None:
         self.path, self.by_text = path, defaultdict[str, list[Question]](list)
-        for question in questions:
+        for question in {question[:2]: question for question in questions}.values():
             self.by_text[question.text].append(question)
         lines = [
             "The study's files can be read in several ways. Run the command in a terminal, or add "
@@ -51,14 +53,14 @@ class OpenQuestionsError(ConfigError):
         ]
         for text, group in self.by_text.items():
             blanks = {question: f"<{'|'.join(question.choices) or 'value'}>" for question in group}
-            lines.append(f"# {text}\n{_format(blanks)}")
+            lines.append(f"{indent(text, '# ')}\n{_format(blanks)}")
         super().__init__("\n".join(lines).rstrip())
 
     def prompt(self) -> None:
         """Ask the questions in the terminal, and store the answers."""
         for text, group in self.by_text.items():
             print(text, *(f"  {one.item}" for one in group if one.item), sep="\n")  # noqa: T201
-            answer, choices = "each", {(*question.choices,) for question in group}
+            answer, choices = "each", {question.choices for question in group}
             if len(group) > 1 and len(choices) == 1 and group[0].choices:
                 answer = _prompt("All of them", [*group[0].choices, "each"])
             answers = {
@@ -80,7 +82,7 @@ class StudyFile:
         if nearest and not path.is_absolute():
             self.folder = Path(relative(nearest))
         self.paths = [*filter(is_study_file, _list_paths(self.folder))]  # Those that exist.
-        self.questions: dict[tuple[str, str], Question] = {}  # Those that are open.
+        self.questions: list[Question] = []  # Those that are open.
         self._answers: Answers = {}
         for file in self.paths:
             self._answers |= _read_answers(file)
@@ -95,7 +97,7 @@ class StudyFile:
 
     def name(self, path: Path | str) -> str:
         """Return a file's name in study.yaml, which is its path from the study's folder."""
-        return relative(path, self.folder)
+        return relative(path, self.folder) if os.path.lexists(path) else Path(path).as_posix()
 
     def get(self, key: str, item: str = "") -> str:
         return self._answers.get((key, item), "")
@@ -107,12 +109,15 @@ class StudyFile:
         if answer and is_valid:
             return answer
         if is_needed:
-            self.questions[question[:2]] = question
+            self.questions.append(question)
         return ""
 
-    def check_answered(self) -> None:
-        if self.questions:
-            raise OpenQuestionsError(self.path, self.questions.values())
+    def check_answered(self, videos: Container[str] | None = None) -> None:
+        """Raise the open questions, or only those that matter for some `videos`."""
+        if questions := [
+            q for q in self.questions if videos is None or q.video in videos or not q.video
+        ]:
+            raise OpenQuestionsError(self.path, questions)
 
 
 def is_study_file(path: Path) -> bool:
@@ -128,7 +133,7 @@ def store_answers(path: Path, answers: Mapping[Question, str]) -> None:
 
     def append() -> None:
         before = path.read_bytes().rstrip() + b"\n" if path.exists() else _HEADER.encode()
-        write_bytes(path, before + _format(answers).encode())
+        rewrite_file(path, before + _format(answers).encode())
 
     update_file(path, append)
 

@@ -1,20 +1,18 @@
 """Combine the files of a study, so that each recording has the observations that count."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
-from functools import partial
-from itertools import combinations, pairwise, product
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from itertools import pairwise, permutations, product
 from pathlib import Path
 
 from pipelines.io.errors import RECORDING_ERRORS, listed
 from pipelines.labs.annotations.annotation_table import class_key, joined_names
 from pipelines.labs.annotations.assumptions import Assumption
 from pipelines.labs.annotations.event_files import STUDY_STEPS
-from pipelines.labs.annotations.intervals import ALWAYS, shared, within
+from pipelines.labs.annotations.intervals import seconds, shared
 from pipelines.labs.annotations.observation import (
     Observation,
     Origin,
-    RivalCodingsError,
     StudyRecording,
     behaviour_of,
     observed_time,
@@ -23,53 +21,64 @@ from pipelines.labs.annotations.observation import (
 from pipelines.labs.annotations.study_steps import Observations
 from pipelines.labs.annotations.table_names import recording_name
 from pipelines.labs.annotations.timed_events import NOTHING, Event
-from pipelines.labs.studies.annotation_files import USUAL_TABLE
-from pipelines.labs.studies.coding_passes import name_passes
-from pipelines.labs.studies.marked_time import find_marked_part, list_marks
-from pipelines.labs.studies.precedence import choose_observations
-from pipelines.labs.studies.sessions import declare_marked_classes
+from pipelines.labs.studies.marked_time import (
+    find_marked_part,
+    has_table_marks,
+    is_mark,
+    is_table,
+    lists_subject,
+)
+from pipelines.labs.studies.review_rounds import drop_earlier_rounds
+from pipelines.labs.studies.sources import (
+    SeriesClasses,
+    combine_sources,
+    drop_replaced,
+    find_markers,
+    list_animals,
+    list_classes,
+)
+from pipelines.labs.studies.study_file import Question, StudyFile
 from pipelines.labs.studies.study_time import convert_frames
+
+ZERO, NOT_OBSERVED = "zero", "not_observed"
 
 
 def combine_files(
     observations: Observations,
     paths: Mapping[str, Path],
-    table: Path,
-    splits_modifiers: bool,
+    answers: StudyFile,
+    is_selected: Callable[[Observation], bool],
     assumptions: list[Assumption],
-) -> tuple[dict[str, StudyRecording], dict[str, str]]:
-    """Return the recordings by name, and the errors of those that have conflicting codings.
-
-    `paths` has the recordings that were found. `table` overrides other files for those it names.
-    """
-    by_video, classes_by_file = defaultdict(list), defaultdict[Path, set[str]](set)
-    unified = [*_unify_names(observations, splits_modifiers, assumptions)]
-    # Sort the copies of a coding by their metadata, since the last one is used.
-    unified.sort(key=lambda part: (bool(part.stated_subjects), -part.origin, part.scheme.is_closed))
-    declared, mark_tables = declare_marked_classes(unified)
-    for observation in _confine_classes(declared):
-        by_video[observation.video].append(observation)
-        classes_by_file[observation.file] |= observation.behaviours
-    recordings, conflicts = {}, {}
-    for name, candidates in sorted(by_video.items()):
-        align = partial(_align, recording=paths.get(name), assumptions=assumptions)
-        try:
-            counted = choose_observations(candidates, classes_by_file, table, mark_tables, align)
-        except RivalCodingsError as error:
-            # Keep one observation: its classes and animals determine which rows other recordings
-            # get.
-            recordings[name] = StudyRecording(name, paths.get(name), candidates[-1:])
-            conflicts[name] = str(error)
-            continue
-        unused_files = sorted({part.file for part in candidates} - {part.file for part in counted})
-        recordings[name] = StudyRecording(name, paths.get(name), counted, unused_files)
-        assumptions += _report_repeats(recordings[name])
-    conflicts |= _find_hidden_codings([*recordings.values()], by_video, classes_by_file, table)
-    assumptions += _extend_passes([*recordings.values()], classes_by_file, mark_tables)
-    assumptions += _report_other_folders(observations, paths)
+) -> dict[str, StudyRecording]:
+    """Return the recordings by name. `paths` has those that were found."""
+    by_video, classes = defaultdict(list), defaultdict[str, set[str]](set)
+    for part in observations:
+        classes[part.series] |= part.coded_behaviours
+    # Of equal events the last are kept, so sort the sources by how much they state.
+    for part in sorted(_confine_classes(observations), key=_count_metadata):
+        by_video[part.video].append(part)
+    recordings = {}
+    for name, sources in sorted(by_video.items()):
+        current = drop_earlier_rounds(drop_replaced(sources))
+        (aligned,) = reconcile([_to_one_unit(current, paths.get(name), assumptions)], assumptions)
+        declared = [_declare_classes(part, classes[part.series]) for part in aligned]
+        counted = combine_sources(declared, classes, answers, is_selected)
+        recordings[name] = StudyRecording(name, paths.get(name), counted, sources)
+    _separate_passes([*recordings.values()], classes, answers)
     assumptions += _report_doubtful_bouts([*recordings.values()])
-    assumptions += _report_unlabelled([*recordings.values()])
-    return recordings, conflicts
+    return recordings
+
+
+def _count_metadata(part: Observation) -> tuple[int, ...]:
+    return bool(part.stated_subjects), -part.origin, part.scheme.is_closed, not part.is_detected
+
+
+def _declare_classes(part: Observation, classes: set[str]) -> Observation:
+    """Let a table's marks be for all classes of its series, also those without events here."""
+    has_background = any(is_mark(event) or lists_subject(event) for event in part.events)
+    if part.scheme.is_closed or not (is_table(part) and has_background):
+        return part
+    return part._replace(scheme=part.scheme._replace(behaviours=part.scheme.behaviours | classes))
 
 
 def reconcile(
@@ -81,12 +90,12 @@ def reconcile(
     return sides
 
 
-def drop_lookalikes(observations: Observations, assumptions: list[Assumption]) -> Observations:
-    """Drop tables that may list zones or stimuli, and share no class with the other files.
+def find_lookalikes(observations: Observations) -> set[Path]:
+    """Return the tables that may list zones or stimuli, and share no class with the other files.
 
     >>> coded = Observation("a.mp4", [Event(1, 2, "groom")], file=Path("a.boris"))
     >>> zones = Observation("a.mp4", [Event(1, 9, "corner")], file=Path("a.csv"), is_guessed=True)
-    >>> drop_lookalikes([coded, zones], []) == [coded]
+    >>> find_lookalikes([coded, zones]) == {zones.file}
     True
     """
     origins = [observation.origin for observation in observations if observation.events]
@@ -110,13 +119,7 @@ def drop_lookalikes(observations: Observations, assumptions: list[Assumption]) -
     for observation in observations:
         classes[observation.file].update(map(class_key, observation.behaviours))
     trusted_classes = set().union(*(classes[file] for file in classes.keys() - doubtful_files))
-    dropped_files = {file for file in doubtful_files if classes[file].isdisjoint(trusted_classes)}
-    text = (
-        "not read as annotations, since it shares no class with the other files. If it has "
-        "annotations, end its name with _labels"
-    )
-    assumptions += (Assumption("file", text, str(file)) for file in sorted(dropped_files))
-    return [observation for observation in observations if observation.file not in dropped_files]
+    return {file for file in doubtful_files if classes[file].isdisjoint(trusted_classes)}
 
 
 def unify_spellings(
@@ -129,7 +132,7 @@ def unify_spellings(
     return labels, subjects
 
 
-def _unify_names(
+def unify_names(
     observations: Observations, splits_modifiers: bool, assumptions: list[Assumption]
 ) -> Iterator[Observation]:
     """Yield the observations with one spelling of each name, by default without modifiers."""
@@ -172,13 +175,7 @@ def _confine_classes(observations: Observations) -> Iterator[Observation]:
         )
 
 
-def _align(
-    observations: Observations, recording: Path | None, assumptions: list[Assumption]
-) -> Observations:
-    return reconcile([_convert_to_one_unit(observations, recording, assumptions)], assumptions)[0]
-
-
-def _convert_to_one_unit(
+def _to_one_unit(
     observations: Observations, recording: Path | None, assumptions: list[Assumption]
 ) -> Observations:
     """Convert frame numbers to seconds, but only if other observations are in seconds.
@@ -197,133 +194,115 @@ def _convert_to_one_unit(
         return in_seconds
 
 
-def _find_hidden_codings(
-    recordings: Sequence[StudyRecording],
-    candidates: Mapping[str, Observations],
-    classes_by_file: Mapping[Path, set[str]],
-    table: Path,
-) -> dict[str, str]:
-    """Return an error for each recording where annotations.csv may replace a session or a pass.
+def _separate_passes(
+    recordings: Sequence[StudyRecording], classes: SeriesClasses, answers: StudyFile
+) -> None:
+    """Let each coding pass cover only its own classes, in place.
 
-    A corrected copy may have any names and times, so the events themselves are not compared.
+    If groom/day1.csv leaves rear to rear/day1.csv, groom/day2.csv says nothing about rear either.
     """
-    tables = {file for file in classes_by_file if file == table or file.name == USUAL_TABLE}
-    table_classes = set[str]().union(*(classes_by_file[file] for file in tables))
-    counted = [part for recording in recordings for part in recording.observations]
-    study_classes = set[str]().union(*(part.coded_behaviours for part in counted))
-    errors = {}
+    delegated = defaultdict[str, set[str]](set)
     for recording in recordings:
-        preferred = [
-            part for part in recording.observations if part.file in tables and not part.is_detected
-        ]
-        for own, other in product(preferred, candidates[recording.name]):
-            events = [event for event in other.events if event.label != NOTHING]
-            if other.file not in recording.unused_files or other.is_detected or not events:
-                continue
-            # Each session or pass may repeat a point event, such as the start of the trial.
-            events = [event for event in events if event.start < event.end] or events
-            classes = {behaviour_of(event.label) for event in events}
-            file_classes = classes_by_file[other.file] - (other.coded_behaviours - classes)
-            marked = find_marked_part(own) if own.counts_frames == other.counts_frames else [ALWAYS]
-            if not within(events, marked, is_closed=True):
-                reason = "are all outside its marks"
-            elif classes & study_classes and file_classes.isdisjoint(table_classes):
-                reason = "are all of classes that it lacks, and would count as absent"
-            else:
-                continue
-            errors[recording.name] = (
-                f"{recording.name}: {own.file} would replace {other.title}, whose events {reason}. "
-                f"If those events are obsolete, delete them. If both count, give {own.file.name} "
-                "another name, or copy the events and their marks into it"
+        parts = recording.observations
+        for (index, part), (_, other) in permutations(enumerate([*parts]), 2):
+            labels = _list_delegated(part, other, classes, answers)
+            parts[index] = parts[index].without_behaviours(labels)
+            if not part.is_detected:
+                delegated[part.series] |= labels - classes[part.series]
+    all_classes, separate = (set[str]().union(*one.values()) for one in (classes, delegated))
+    for recording in recordings:
+        parts = recording.observations
+        for index, part in enumerate(parts):
+            # A class that has files of its own is covered by no other file, unless that names it.
+            lacking = (
+                separate - part.behaviours - classes[part.series] if classes[part.series] else ()
             )
-    return errors
+            parts[index] = part.without_behaviours(delegated[part.series].union(lacking))
+        # A table of only marks is for all passes, but for no class that none of them covers.
+        codings = [part for part in parts if classes[part.series] and not part.is_explicit]
+        omitted = {c for c in all_classes if codings and not observed_time(codings, None, c)}
+        for index, part in enumerate(parts):
+            if has_table_marks(part) and not classes[part.series]:
+                parts[index] = part.without_behaviours(omitted - part.behaviours)
 
 
-def _extend_passes(
-    recordings: Sequence[StudyRecording],
-    classes_by_file: Mapping[Path, set[str]],
-    mark_tables: set[Path],
-) -> list[Assumption]:
-    """Set a behaviour to unobserved, in place, where the file of its coding pass is missing.
-
-    If groom/day1.csv leaves rear to rear/day1.csv, then groom/day2.csv says nothing about rear
-    either. Report the recordings whose files belong to no such pass.
-    """
-    pass_of_file = name_passes(
-        observation for recording in recordings for observation in recording.observations
-    )
-    # By pass: the behaviours that it codes, and those that it leaves to other passes.
-    coded, delegated = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
-    for recording in recordings:
-        for observation in recording.observations:
-            coding_pass = pass_of_file[observation.file]
-            coded[coding_pass] |= classes_by_file[observation.file]
-            if len(recording.files) > 1 and not observation.review:
-                gaps = observation.unobserved
-                delegated[coding_pass] |= {label for label in gaps if ALWAYS in gaps[label]}
-    for coding_pass, labels in delegated.items():
-        labels -= coded[coding_pass]
-    classes = set[str]().union(*coded.values())
-    for recording in recordings:
-        if not mark_tables.issuperset(recording.files):
-            # A table that has only marks applies to all coding passes.
-            extended = [
-                observation.without_behaviours(delegated[pass_of_file[observation.file]])
-                for observation in recording.observations
-            ]
-            recording.observations[:] = _confine_marks(extended, mark_tables, classes)
-    return [
-        Assumption(
-            "class",
-            f"{label} has separate files, but counts as absent here. If it was not coded, keep all "
-            "files of each coding pass in one folder, named after their videos",
-            recording.name,
-        )
-        for label in sorted(set().union(*delegated.values()))
-        for recording in recordings
-        if observed_time(recording.observations, None, label)
-        and not any(label in coded[pass_of_file[file]] for file in recording.files)
-    ]
-
-
-def _confine_marks(
-    observations: Observations, mark_tables: set[Path], classes: set[str]
-) -> list[Observation]:
-    """Remove from each table of only marks the classes that no other file has observed.
-
-    For example, a mark must not cover a class whose tier is missing from the recording's ELAN file.
-    """
-    annotations = [
-        part for part in observations if part.file not in mark_tables and not part.is_explicit
-    ]
-    omitted = {c for c in classes if annotations and not observed_time(annotations, None, c)}
-    return [
-        part.without_behaviours(omitted - part.behaviours) if part.file in mark_tables else part
-        for part in observations
-    ]
-
-
-def _report_other_folders(
-    observations: Observations, paths: Mapping[str, Path]
-) -> Iterator[Assumption]:
-    """Report drug/day1.csv for control/day1.mp4, if other files are beside their videos."""
-    pairs = {
-        (observation.file, paths[observation.video])
-        for observation in observations
-        if observation.video in paths
+def _list_delegated(
+    part: Observation, other: Observation, classes: SeriesClasses, answers: StudyFile
+) -> set[str]:
+    """Return the classes that `part` leaves to `other`, if they are two passes over one animal."""
+    labels, other_labels = list_classes(part, other, classes), list_classes(other, part, classes)
+    animals = list_animals(part), list_animals(other)
+    if not classes[part.series] or not labels or labels & other_labels - find_markers(part, other):
+        return set()
+    if (all(animals) and not set.intersection(*animals)) or not shared(
+        part.intervals, other.intervals
+    ):
+        return set()
+    marks = find_marked_part(part), find_marked_part(other)
+    if part.scheme.is_closed or 2 * seconds(shared(*marks)) >= min(map(seconds, marks)):
+        return other_labels - labels
+    # Tables that mark different times may also be two sessions with all classes.
+    return {
+        label
+        for label in sorted(other_labels - labels)
+        if _ask_about_class(part.series, label, part.video, answers, True) != ZERO
     }
+
+
+def _ask_about_class(
+    where: str, label: str, video: str, answers: StudyFile, is_needed: bool
+) -> str:
+    text = "These lack the tier, column or file of a class. Is it zero there, or not observed?"
+    question = Question("without_events", f"{label} in {where}", text, (ZERO, NOT_OBSERVED), video)
+    return answers.ask(question, is_needed)
+
+
+def complete_classes(
+    recordings: Collection[StudyRecording], answers: StudyFile, is_needed: bool
+) -> Iterator[Assumption]:
+    """Ask about each class that a recording's files lack, and apply the answers in place."""
+    parts = [part for recording in recordings for part in recording.observations]
+    annotated = set[str]().union(*(part.coded_behaviours for part in parts if not part.is_detected))
+    labels = sorted(set[str]().union(*(part.coded_behaviours for part in parts)))
+    for label, (name, _, observations, _) in product(labels, recordings):
+        if observed_time(observations, None, label):
+            continue
+        is_open = label in annotated and not all(_states_classes(part) for part in observations)
+        if (
+            is_open
+            and _ask_about_class(answers.name(name), label, name, answers, is_needed) == ZERO
+        ):
+            observations[:] = [
+                part._replace(
+                    scheme=part.scheme._replace(behaviours=part.scheme.behaviours | {label}),
+                    unobserved={**part.unobserved, label: ()},
+                )
+                for part in observations
+            ]
+        else:
+            yield Assumption("class", f"{label} was not observed, so it gets no zero", name)
+
+
+def _states_classes(part: Observation) -> bool:
+    """Return whether a source says which classes it is for, as an ethogram or a model does."""
+    has_layout = part.origin or part.file.suffix.lower() == ".eaf"
+    is_closed = part.scheme.is_closed and not has_layout
+    return is_closed or part.is_detected or bool(part.marks) or not part.intervals
+
+
+def find_misplaced(observations: Observations, paths: Mapping[str, Path]) -> set[Path]:
+    """Return drug/day1.csv if it is matched to control/day1.mp4, but others are beside theirs."""
+    pairs = {(part.file, paths[part.video]) for part in observations if part.video in paths}
     folders = {path: path.parent.resolve() for pair in pairs for path in pair}
     with_both = {folders[file] for file, video in pairs if folders[file] == folders[video]}
-    for file, video in sorted(pairs):
-        is_named_after_video = recording_name(file) in (video.stem, video.name)
-        first, second = folders[file], folders[video]
-        are_nested = first.is_relative_to(second) or second.is_relative_to(first)
-        if is_named_after_video and with_both & {first, second} and not are_nested:
-            text = (
-                "the video is in another folder. If the file's own video is missing, add it, or "
-                "move the file away"
-            )
-            yield Assumption("video", text, f"{file} for {video}")
+    return {
+        file
+        for file, video in pairs
+        if recording_name(file) in (video.stem, video.name)
+        and with_both & {folders[file], folders[video]}
+        if not folders[file].is_relative_to(folders[video])
+        and not folders[video].is_relative_to(folders[file])
+    }
 
 
 def _report_doubtful_bouts(recordings: Sequence[StudyRecording]) -> Iterator[Assumption]:
@@ -349,34 +328,3 @@ def _report_doubtful_bouts(recordings: Sequence[StudyRecording]) -> Iterator[Ass
                 "bout criterion. Give them an end, or delete them"
             )
             yield Assumption("class", text, f"{name} at {min(points).start:g}")
-
-
-def _report_unlabelled(recordings: Sequence[StudyRecording]) -> Iterator[Assumption]:
-    labels = {
-        event.label
-        for recording in recordings
-        for observation in recording.observations
-        for event in observation.events
-    }
-    for label in sorted(labels - {NOTHING}):
-        for recording in recordings:
-            if not observed_time(recording.observations, None, label):
-                text = f"{label} was not observed, so it is not counted as absent"
-                yield Assumption("class", text, recording.name)
-
-
-def _report_repeats(recording: StudyRecording) -> Iterator[Assumption]:
-    def report(text: str) -> Assumption:
-        return Assumption("repeated coding", text, recording.name)
-
-    for file in recording.unused_files:
-        yield report(f"{file} is not used, in favour of {listed([*map(str, recording.files)])}")
-    for first, second in combinations(recording.observations, 2):
-        labels = first.coded_behaviours & second.coded_behaviours
-        overlap = any(shared(first.observed(label), second.observed(label)) for label in labels)
-        are_marked = list_marks(first) and list_marks(second)
-        if overlap and first.coded_subjects & second.coded_subjects and not are_marked:
-            yield report(
-                f"{first.title} and {second.title} have events in different parts of it, so both "
-                "count. If they are by two observers, choose one"
-            )

@@ -15,6 +15,7 @@ from pipelines.labs.annotations.study_steps import Observations
 from pipelines.labs.annotations.table_names import recording_name
 from pipelines.labs.annotations.timed_events import NOTHING, Event
 from pipelines.labs.studies.marked_time import SLACK_SECONDS, limit_to_marks
+from pipelines.labs.studies.study_file import StudyFile
 from pipelines.video.tracker_names import is_track_file
 
 
@@ -118,6 +119,7 @@ def place_on_timeline(
     observations: Observations,
     duration: Duration | None,
     assumptions: list[Assumption],
+    answers: StudyFile,
     classes: Collection[str] = (),
 ) -> list[Observation]:
     """Convert observations to seconds, clip them to the observed time, and drop background rows.
@@ -126,7 +128,8 @@ def place_on_timeline(
 
     >>> bout = Observation("night.mp4", [Event(8, 72, "run")])
     >>> duration = Duration("night.mp4", None, 80, gaps=[(10, 70)])
-    >>> [event[:2] for event in place_on_timeline([bout], duration, [])[0].events]
+    >>> (placed,) = place_on_timeline([bout], duration, [], StudyFile(Path()))
+    >>> [event[:2] for event in placed.events]
     [(8, 10), (70, 72)]
     """
     if observations and (first := observations[0]).counts_frames:
@@ -137,9 +140,9 @@ def place_on_timeline(
             )
         observations = convert_frames(observations, duration.path, assumptions)
     placed, length = [], duration.seconds if duration else math.inf
-    marked = [*limit_to_marks(observations, classes, lambda: (length, 1.0))]
+    marked = limit_to_marks(observations, classes, lambda: (length, 1.0), answers, is_needed=True)
     if marked != [*observations]:
-        text = "only its marks count, since no event is elsewhere. If you annotated more, mark it"
+        text = "only its marks count. If you annotated more, mark it"
         assumptions.append(Assumption("time", text, duration.name if duration else marked[0].video))
     for observation in marked:
         events = [event for event in observation.events if event.label != NOTHING]
@@ -216,17 +219,17 @@ def check_times(events: Iterable[Event], seconds: float, name: str) -> Iterator[
             yield Assumption("time", text, name)
 
 
-def review_times(recordings: Iterable[StudyRecording]) -> list[Assumption]:
+def review_times(recordings: Iterable[StudyRecording], folder: Path) -> list[Assumption]:
     """Return a time budget's warnings about times, for commands that convert times later.
 
-    Unusable recordings are left for those commands to report.
+    Unusable recordings are left for those commands to report, and open questions for the budget.
     """
-    assumptions: list[Assumption] = []
+    assumptions, answers = list[Assumption](), StudyFile(folder)
     reviewed = []
     for recording in recordings:
         reviewed.append(recording)
         with suppress(*RECORDING_ERRORS):
             duration = measure_duration([recording], assumptions)
-            place_on_timeline(recording.observations, duration, assumptions)
+            place_on_timeline(recording.observations, duration, assumptions, answers)
     check_player_times(reviewed)
     return assumptions

@@ -1,6 +1,6 @@
 """Find the recordings that a study's annotation files name. `VideoNames` does the matching.
 
-A recording is a video or, without one, a track file. docs/special_cases.md has the search order.
+A recording is a video or, without one, a track file. docs/studies.md has the search order.
 """
 
 from collections import Counter, defaultdict
@@ -145,7 +145,7 @@ class VideoMatcher:
 
         A model needs the same kind of input from all recordings, so videos and tracks don't mix.
         """
-        if not names:
+        if not (names or self._is_confined):
             return
         index, fits = self._videos, _fit_all(self._videos, names)
         # A name that is an absolute path may have matched a track file instead of a video.

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pipelines.io.atomic import check_unedited, write_bytes
+from pipelines.io.atomic import check_unedited, rewrite_file, write_bytes
 from pipelines.io.csv_rows import CsvRow, Form, Table, csv_bytes
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.system import command_line, relative
@@ -393,7 +393,7 @@ def _write(search: SearchTable, review: SearchTable, has_new_rows: bool) -> None
         write_bytes(sidecar_path, sidecar)
     if has_new_rows:
         check_unedited(path, review.table.form.digest)
-        write_bytes(path, _format_table(search, review))
+        rewrite_file(path, _format_table(search, review))
     if sidecar != require_sidecar(path).encode():
         write_bytes(sidecar_path, sidecar)
 

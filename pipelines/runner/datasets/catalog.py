@@ -13,6 +13,7 @@ from pipelines.io.errors import ConfigError, DatasetError, check_one_of, listed
 from pipelines.labs.annotations.answers import ANSWERS
 from pipelines.labs.datasets import csv_adapter
 from pipelines.labs.observations import event_clips
+from pipelines.labs.studies.study_file import STUDY_FILE
 from pipelines.labs.tracks.track_files import list_track_inputs, recordings_below
 from pipelines.runner.datasets.download_sources import download_command, unfinished_marker
 from pipelines.settings.checks import converted
@@ -158,7 +159,7 @@ def remark_on_other_files(name: str, stanza: Mapping[str, Any]) -> str:
     is_annotated = False
     if isinstance(options, CsvOptions):
         annotations = csv_adapter.annotated(options)
-        expected = [csv_adapter.table_path(root, options), *annotations.unread]
+        expected = [csv_adapter.table_path(root, options), root / STUDY_FILE, *annotations.unread]
         for source in annotations.sources.values():
             expected += [*source.files, *source.unused_files]
         is_annotated = bool(annotations.recordings)

@@ -168,7 +168,9 @@ def _review_times(dataset: str, options: CsvOptions) -> list[Assumption]:
     key = f"{code_version()} {training_data.recordings} {states}"
     assumptions = read_cache(dataset, "times", key, list[Assumption])
     if assumptions is None:
-        assumptions = review_times(reported(sources, f"Dataset {dataset}: reading timestamps"))
+        assumptions = review_times(
+            reported(sources, f"Dataset {dataset}: reading timestamps"), Path(options.root)
+        )
         write_cache(dataset, "times", key, assumptions)
     return assumptions
 

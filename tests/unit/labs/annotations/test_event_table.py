@@ -4,9 +4,8 @@ from contextlib import nullcontext
 
 import pytest
 
-from pipelines.io.errors import DatasetError
+from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.labs.annotations.event_files import read_annotations
-from pipelines.labs.annotations.observation import RivalCodingsError
 from pipelines.labs.annotations.other_programs import why_not_read
 from tests.annotation_files import by_video
 
@@ -64,8 +63,6 @@ def test_times_may_have_a_unit(read, header, start, end):
 @pytest.mark.parametrize(
     ("rows", "events"),
     [
-        # 0:00:50 to 0:00:52, as a spreadsheet stores it.
-        ("a,0.000578703703703704,0.000601851851851852,x", [("a", 50, 52, "x")]),
         ('a,12.5,14,x\na,"1,234","1,250.5",x', [("a", 12.5, 14, "x"), ("a", 1234, 1250.5, "x")]),
         ("a,12.345,13,x\na,14.125,15,x", [("a", 12.345, 13, "x"), ("a", 14.125, 15, "x")]),
         # Merged cells have their text in the first row.
@@ -147,7 +144,7 @@ def test_a_column_that_may_separate_observers_or_animals_is_named(
     ],
 )
 def test_a_bout_that_two_observers_coded_is_refused(read, column, second, is_refused):
-    with pytest.raises(RivalCodingsError, match="2 and 3") if is_refused else nullcontext():
+    with pytest.raises(ConfigError, match="2 and 3") if is_refused else nullcontext():
         assert len(read(f"a,ann,10,20,rear\n{second}", f"video,{column},start,end,label")) == 2
 
 

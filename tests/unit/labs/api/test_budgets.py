@@ -5,7 +5,7 @@ import pytest
 
 from pipelines import PipelineError, agreement, find_events, time_budget
 
-pytestmark = [pytest.mark.portable, pytest.mark.slow]
+pytestmark = [pytest.mark.usefixtures("usual_answers"), pytest.mark.portable, pytest.mark.slow]
 
 
 def test_tables_of_a_frame_equal_those_of_its_file(model):

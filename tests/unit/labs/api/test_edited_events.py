@@ -12,6 +12,8 @@ from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.detections import Detections, Searched
 from pipelines.labs.events.event_exports import write_events
 
+pytestmark = pytest.mark.usefixtures("usual_answers")
+
 
 def search(subjects, **active):
     """A search in which each of a recording's `active` subjects jumps once, and nobody rears."""
@@ -134,8 +136,8 @@ def test_lost_metadata_are_reported(model, caplog):
     events = events_frame(ALONE)
     events.to_csv("corrected.csv", index=False)
 
-    time_budget("corrected.csv")
+    with pytest.raises(PipelineError, match=r"corrected\.csv\.observed\.json"):
+        time_budget("corrected.csv")
     time_budget(events.merge(pd.DataFrame({"video": ["new/a.avi"], "dose": 1})))
 
-    assert "corrected.csv.observed.json" in caplog.text
     assert "attrs" in caplog.text

@@ -8,7 +8,11 @@ import pytest
 from pipelines import PipelineError, agreement, time_budget
 from pipelines.cli.main import build_parser, main
 
-pytestmark = [pytest.mark.usefixtures("model"), pytest.mark.slow]
+pytestmark = [
+    pytest.mark.usefixtures("usual_answers"),
+    pytest.mark.usefixtures("model"),
+    pytest.mark.slow,
+]
 
 EVENTS = pd.DataFrame(
     {"video": "new/a.avi", "start": [0, 2.125], "end": [1.5, 4], "label": [-1, 2], "subject": 7}

@@ -8,6 +8,8 @@ from pipelines.labs.tracks.track_files import why_no_recordings
 from pipelines.settings.datasets import CsvOptions
 from tests.pose_recordings import write_annotated, write_simba_project
 
+pytestmark = pytest.mark.usefixtures("usual_answers")
+
 
 @pytest.mark.slow
 @pytest.mark.parametrize("num_videos", [0, 1, 3])

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from pipelines.io.csv_rows import read_table
-from pipelines.io.errors import ConfigError, DatasetError
+from pipelines.io.errors import DatasetError
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.datasets.random_splits import update_annotations
@@ -17,6 +17,7 @@ from pipelines.labs.events.event_exports import write_events
 from pipelines.labs.studies.event_labels import EventTable
 from pipelines.runner.datasets.catalog import remark_on_other_files
 from pipelines.settings.datasets import CsvOptions
+from tests.answers import answered
 from tests.films import greys, write_film
 
 
@@ -161,23 +162,6 @@ def test_what_was_found_beside_recordings_is_read_once_corrected(root, ending):
     assert any("began as model-labelled" in remark for remark in remarks)
 
 
-@pytest.mark.parametrize("ending", ["csv", "boris", "eaf"])
-def test_the_table_comes_before_other_files_for_the_recordings_that_it_names(root, ending):
-    (root / "annotations.csv").write_text("video,start,end,label\nday1.mp4,1,2,peck\n")
-    for name in ("day1", "day2"):
-        found = [
-            Searched(str(root / f"{name}.mp4"), 20.0, 25.0, [DetectedEvent(3.0, 4.0, "call", 0.9)])
-        ]
-        write_events(root / f"{name}.{ending}", Detections(found))
-
-    recordings = annotated_recordings(CsvOptions(root=str(root)))
-
-    events = {one.path: one.events for one in recordings if one.events}
-    assert events == {"day1.mp4": (Event(1, 2, "peck"),), "day2.mp4": (Event(3, 4, "call"),)}
-    said = update_annotations("mine", {"adapter": "csv", "root": str(root)})
-    assert any("day1.mp4" in line and f"day1.{ending}" in line for line in said)
-
-
 @pytest.mark.parametrize(("content", "meant"), [("same", "day2.mp4"), ("other day", None)])
 def test_a_copy_in_the_folder_stands_for_a_recording_elsewhere(root, content, meant):
     elsewhere = root.with_name(f"{root.name}_heldback") / "day2.mp4"
@@ -206,15 +190,15 @@ def save(path, text, age=0):
     os.utime(path, (saved, saved))
 
 
-def test_of_several_files_about_a_recording_only_the_usual_table_is_preferred(root):
+def test_of_several_files_about_a_recording_none_is_preferred(root):
     save(root / "found.csv", "video,start,end,label\nday1.mp4,1,2,peck\nday2.mp4,1,2,peck\n", 9)
     save(root / "old/export.csv", "video,start,end,label\nday1.mp4,1,3,peck\n", 10)
     save(root / "new.csv", "video,start,end,label\nC:\\v\\day1.mp4,1.5,2,peck\n", 8)
 
-    with pytest.raises(ConfigError, match=r"day1\.mp4"):
-        marked(root)
     save(root / "old/annotations.csv", "video,start,end,label\nday1.mp4,3,4,peck\n", 11)
-    assert marked(root)["day1.mp4"] == [(3, 4, "peck")]
+    assert answered(lambda: marked(root), "new.csv", "found.csv", "add")["day1.mp4"] == [
+        (1.5, 2, "peck")
+    ]
 
 
 @pytest.mark.parametrize(

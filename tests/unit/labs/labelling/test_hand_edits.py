@@ -14,6 +14,8 @@ from pipelines.labs.studies.event_labels import Entry, EventTable
 from tests.searches import motion, searched, write_search
 from tests.unit.labs.labelling.conftest import write_clip
 
+pytestmark = pytest.mark.usefixtures("usual_answers")
+
 VIDEO, TABLE = "new/a.avi", Path("new/annotations.csv")
 
 

@@ -19,6 +19,8 @@ from pipelines.settings.datasets import CsvOptions
 from tests.searches import motion, searched, write_search
 from tests.unit.labs.labelling.conftest import write_clip
 
+pytestmark = pytest.mark.usefixtures("usual_answers")
+
 EVENTS, REVIEW, VIDEO = Path("events.csv"), Path("events_reviewed.csv"), "new/a.avi"
 DETECTED = (1, 4, "groom", 0.9), (6, 7, "rear", 0.4), (10, 12, "rear", 0.7), (14, 15, "rear", 0.7)
 CORRECTED = [(0, 8, "nothing"), (1, 3, "groom"), (4, 5, "rear"), (6, 7, "rear")]

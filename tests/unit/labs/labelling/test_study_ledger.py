@@ -349,7 +349,9 @@ class Study(RuleBasedStateMachine):
     def _read(self, read, *paths):
         """Read again only if a file has changed, since most steps change few."""
         patterns = (f"{path}/*.csv*" if Path(path).is_dir() else f"{path}*" for path in paths)
-        files = sorted(file for pattern in patterns for file in Path().glob(pattern))
+        files = sorted(
+            file for pattern in patterns for file in Path().glob(pattern) if file.is_file()
+        )
         key = read, *paths, self.video_folder, *map(Path.read_bytes, files)
         if key not in self.results:
             self.results[key] = read(*paths)
@@ -433,6 +435,7 @@ class Study(RuleBasedStateMachine):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("number", os.environ.get("LEDGER_SEEDS", "0").split())
+@pytest.mark.usefixtures("usual_answers")
 def test_a_study_agrees_with_its_ledger(number, monkeypatch):
     # Each command would check the packages, and search all rows of the tracks for a header.
     monkeypatch.setattr("pipelines.runner.launch.check_packages", lambda: None)

@@ -6,22 +6,23 @@ import openpyxl
 import pytest
 
 import pipelines
+from tests.answers import answered
 from tests.unit.labs.observations.test_invariance import boris_export
 from tests.unit.labs.observations.test_missing_passes import counts, eaf, tier, two_days, write  # noqa: F401
 from tests.unit.labs.observations.test_observed_time import observation, project
 
-pytestmark = pytest.mark.usefixtures("two_days")
+pytestmark = pytest.mark.usefixtures("usual_answers", "two_days")
 
 
 @pytest.mark.parametrize(("other", "is_doubtful"), [("drug", True), ("control/rear", False)])
-def test_a_table_whose_own_video_may_be_missing(caplog, other, is_doubtful):
+def test_a_table_whose_own_video_may_be_missing(other, is_doubtful):
     write("control/day1.csv", "start,end,label\n1,2,groom")
     write(f"{other}/day1.csv", "start,end,label\n3,4,rear")
     Path("lab/day1.avi").rename("lab/control/day1.avi")
 
-    pipelines.time_budget("lab")
+    rows = answered(lambda: pipelines.time_budget("lab"), "ignore")
 
-    assert ("another folder" in caplog.text) == is_doubtful
+    assert ("rear" in {*rows["label"]}) != is_doubtful
 
 
 @pytest.mark.parametrize(("other", "is_doubtful"), [("D:/m2", True), ("/Volumes/disk/m1", False)])
@@ -32,15 +33,6 @@ def test_compared_videos_of_one_name_may_differ(caplog, other, is_doubtful):
     pipelines.agreement("lab/a.csv", "lab/b.csv")
 
     assert ("same recording" in caplog.text) == is_doubtful
-
-
-@pytest.mark.slow
-def test_a_new_elan_file_may_not_be_coded_yet(caplog):
-    eaf("day1", tier("posture", "sit"))
-    eaf("day2")
-
-    assert counts() == {"day1 sit": 1, "day2 sit": 0}
-    assert ["day2.eaf" in text for text in caplog.messages if "not coded" in text] == [True]
 
 
 def test_a_tier_without_a_participant_is_no_further_animal(caplog):
@@ -58,12 +50,11 @@ def test_an_empty_tier_separates_the_texts_of_two_files():
     assert counts() == {"day1 hand moving": 1, "day1 foot moving": 0, "day2 foot moving": 1}
 
 
-def test_a_companion_that_one_export_omits(caplog):
+def test_a_companion_that_one_export_omits():
     boris_export(Path("lab/a"), [("day1.avi", who, "feed", 1, 2) for who in ("f", "m")])
     boris_export(Path("lab/b"), [("day2.avi", "m", "feed", 1, 2)])
 
-    assert pipelines.time_budget("lab")["events"].tolist() == [1, 1, 1]
-    assert "f in day2.avi" in caplog.text
+    assert pipelines.time_budget("lab", zeros="none")["events"].tolist() == [1, 1, 1]
     assert pipelines.time_budget("lab", zeros="all")["events"].tolist() == [1, 1, 0, 1]
 
 

@@ -19,7 +19,7 @@ from tests.annotation_files import write_eaf
 from tests.films import greys, write_film
 from tests.unit.labs.observations.test_observed_time import observation, project
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("usual_answers")]
 
 SECONDS, LABELS = 12, ("groom", "rear")
 

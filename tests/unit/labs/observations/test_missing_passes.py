@@ -7,7 +7,7 @@ import pytest
 from tests.films import greys, write_film
 from tests.unit.labs.observations.test_observed_time import budget, kappas
 
-pytestmark = pytest.mark.usefixtures("two_days")
+pytestmark = pytest.mark.usefixtures("usual_answers", "two_days")
 
 
 @pytest.fixture
@@ -58,12 +58,11 @@ def test_a_recording_without_the_file_of_a_pass_is_not_labelled_for_it(name):
     assert counts() == {"day1 groom": 1, "day1 rear": 1, "day2 groom": 1}
 
 
-def test_a_file_outside_the_passes_gets_a_warning(caplog):
+def test_a_file_outside_the_passes_gives_no_zero_either():
     for name, label in (("groom/day1", "groom"), ("rear/day1", "rear"), ("late/day2", "groom")):
         write(f"{name}.csv", f"start,end,label\n1,3,{label}\n")
 
-    assert counts()["day2 rear"] == 0
-    assert any("rear" in text and "day2" in text for text in caplog.messages)
+    assert "day2 rear" not in counts()
 
 
 @pytest.mark.slow

@@ -16,9 +16,12 @@ from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.labelling.add_reviewed import add_reviewed
 from pipelines.labs.labelling.review import open_review
 from pipelines.settings.datasets import CsvOptions
+from tests.answers import answered
 from tests.searches import SECONDS, searched, write_search
 from tests.unit.labs.labelling.conftest import write_clip
 from tests.unit.labs.observations.test_observed_time import observation, project
+
+pytestmark = pytest.mark.usefixtures("usual_answers")
 
 HEADER = "video,start,end,label,subject"
 MODEL_CLASSES = encode_classes(["groom", "rear"])
@@ -158,11 +161,10 @@ def test_a_file_of_markers_changes_no_other_row(subject):
     assert time_budget(".").query("label != 'door'").to_csv(index=False) == before
 
 
-def test_an_event_without_its_subject_gives_no_zeros(caplog):
+def test_an_event_without_its_subject_gives_no_zeros():
     write("t.csv", "a.avi,1,2,feed,hen", "a.avi,3,4,feed,", "b.avi,1,2,rear,hen")
 
     assert time_budget("t.csv").query("subject == ''")["events"].tolist() == [1]
-    assert "without a subject" in caplog.text
 
 
 def test_a_listed_animal_without_rows_is_named(caplog):
@@ -203,7 +205,8 @@ def test_nested_bouts_are_reported_and_have_no_gap(caplog):
 def test_a_point_event_among_bouts_is_reported():
     write("t.csv", "a.avi,1,5,groom,", "b.avi,7,7,groom,", "b.avi,8,8,call,")
 
-    assert [row["where"] for row in time_budget("t.csv").attrs["assumptions"]] == ["b.avi at 7"]
+    assumptions = time_budget("t.csv").attrs["assumptions"]
+    assert [row["where"] for row in assumptions if row["topic"] == "class"] == ["b.avi at 7"]
 
 
 @pytest.mark.slow
@@ -260,10 +263,11 @@ def test_any_classes_can_be_listed_and_other_text_is_refused(classes, text):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("make_detections", [search, review])
-def test_a_person_outranks_a_model_whichever_is_newer(make_detections):
+def test_the_answer_chooses_between_a_person_and_a_model(make_detections):
     for files in permutations([make_detections("events"), write("anna.csv", "a.avi,2,9,groom,")]):
         set_order(files)
-        assert budget(".", "groom", "total") == [("a.avi", 7), ("b.avi", 3)]
+        totals = answered(lambda: budget(".", "groom", "total"), "anna.csv")
+        assert totals == [("a.avi", 7), ("b.avi", 3)]
         assert budget(".", "rear", "total") == [("b.avi", 0)]
         assert [event[:2] for event in trained_on()["a"].events] == [(2, 9)]
 
@@ -283,7 +287,9 @@ def test_two_reviews_combine_and_cut_no_bout():
 
     for files in permutations([first, second]):
         set_order(files)
-        rows = budget(".", "groom", "events", "total", "observed", "reviewed")
+        rows = answered(
+            lambda: budget(".", "groom", "events", "total", "observed", "reviewed"), "add"
+        )
         assert rows == [("a.avi", 1, 1, 20, 15), ("b.avi", 1, 3, 20, 2)]
         assert trained_on()["a"].observed_spans("", SECONDS) == [(0, 10), (15, 20)]
 
@@ -337,15 +343,6 @@ def test_a_class_that_was_looked_for_and_never_seen_has_zeros():
 
     assert budget(ben, "dig", "observed", "events") == [("a.avi", 20, 0)]
     assert agreement(anna, ben).set_index("label").loc["dig", "kappa"] == pytest.approx(0)
-
-
-def test_one_edit_does_not_let_detections_outrank_annotations():
-    with search().open("a") as file:
-        file.write("a.avi,5,7,rear,\n")
-
-    for files in permutations(["events.csv", write("anna.csv", "a.avi,2,9,groom,")]):
-        set_order(files)
-        assert budget(".", "groom", "total") == [("a.avi", 7), ("b.avi", 3)]
 
 
 def test_a_subject_of_markers_is_named_but_a_mark_needs_no_subject(caplog):

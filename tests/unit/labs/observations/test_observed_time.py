@@ -6,6 +6,7 @@ import math
 import shutil
 import xml.etree.ElementTree as ElementTree
 from collections import defaultdict
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 
@@ -27,7 +28,10 @@ from pipelines.labs.features.step_settings import STEP_SECONDS, StepSettings
 from pipelines.labs.observations.time_budget import budget_bytes, budget_rows
 from pipelines.settings.datasets import CsvOptions
 from tests.annotation_files import events_of
+from tests.answers import answered
 from tests.films import greys, write_film, write_moving_square
+
+pytestmark = pytest.mark.usefixtures("usual_answers")
 
 STATES = ("groom", "rest", "walk", "A", "a")
 
@@ -142,14 +146,13 @@ def test_a_watched_animal_has_zeros_and_an_absent_one_no_row():
         (["--observations", "c", "--zeros", "all"], ["3 female", "3 male", "3 pup"]),
     ],
 )
-def test_an_animal_is_not_observed_in_the_trials_of_strangers(caplog, words, rows):
+def test_an_animal_is_not_observed_in_the_trials_of_strangers(words, rows):
     path = project(
         a=observation(("male", "groom", 5, 20), ("female", "groom", 1, 2), videos=["1.mp4"]),
         b=observation(("male", "groom", 5, 20), videos=["2.mp4"]),
         c=observation(("pup", "groom", 5, 20), videos=["3.mp4"]),
     )
     assert [key.removesuffix(" groom") for key in budget(path, *words)] == rows
-    assert ("--zeros" in caplog.text) != ("--zeros" in words)
 
 
 def test_listing_the_animals_beside_a_shared_stimulus_gives_the_right_zeros():
@@ -274,7 +277,7 @@ def test_in_a_table_animals_that_live_together_are_watched_together():
             pytest.param(
                 observation(("", "call", 5, 30), ("", "groom", 10, 20)),
                 observation(("", "call", start, 55), ("", "groom", 40, 45)),
-                {"groom": (60, 2, 15), "call": (60, 4, 0)},
+                {"groom": (60, 2, 15), "call": (60, 3 + (start != 30), 0)},
                 id=f"consecutive trials, from {start} s",
             )
             for start in (30, 30.3)
@@ -293,7 +296,7 @@ def test_several_observations_of_one_video(first, second, expected):
         with pytest.raises(ConfigError, match="--observations"):
             budget(path)
         return
-    rows = budget(path)
+    rows = answered(lambda: budget(path), "add")
     assert {key.removeprefix("day1 "): row for key, row in rows.items()} == expected
 
 
@@ -408,7 +411,8 @@ def test_exclusive_states_fill_at_most_the_observed_time_and_bins_add_up(seed):
         copies = [coded | {"observation time interval": span} for span in intervals]
         path = project(**dict(zip("abc", [coded, *copies[rng.integers(3) :]], strict=False)))
         shares, differences = defaultdict(float), defaultdict(float)
-        for row in run("budget", path, "--bin", f"{rng.choice([5, 7.5, 10, 29])}s"):
+        command = partial(run, "budget", path, "--bin", f"{rng.choice([5, 7.5, 10, 29])}s")
+        for row in answered(command, "mice.boris: a", "mice.boris: b"):
             shares[row["subject"], row["bin"]] += float(row["percent"])
             sign = -1 if row["bin"] == "0" else 1
             for column in ("observed", "events", "total"):

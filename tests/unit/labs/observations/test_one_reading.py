@@ -27,9 +27,12 @@ from pipelines.labs.features.step_settings import STEP_SECONDS, StepSettings
 from pipelines.labs.observations.reading import read_observations
 from pipelines.labs.studies.study import StudySource
 from pipelines.settings.datasets import CsvOptions
+from tests.answers import answered
 from tests.films import greys, write_film
 from tests.unit.labs.annotations.test_labels_by_frame import bouts
 from tests.unit.labs.observations.test_observed_time import observation, project
+
+pytestmark = pytest.mark.usefixtures("usual_answers")
 
 # The writers take a text for each behaviour, with a sign for each second.
 FPS, SECONDS, FLAGS = 10, 8, {"#": 1, ".": 0, "?": -1}
@@ -270,7 +273,11 @@ def test_a_row_of_nothing_is_about_the_behaviours_of_its_table(root):
 def test_a_table_for_each_animal_covers_only_its_recordings(root):
     table(root / "a", GROOM, ["day1", "day2"], "male")
     table(root / "b", GROOM, subject="female")
-    assert pipelines.time_budget(root)["subject"].tolist() == ["female", "male", "male"]
+    assert pipelines.time_budget(root, zeros="none")["subject"].tolist() == [
+        "female",
+        "male",
+        "male",
+    ]
 
 
 def test_each_arena_may_have_a_file(root):
@@ -287,7 +294,8 @@ def test_trials_of_one_video_may_show_different_animals(root, line):
 
     assert pipelines.time_budget(root)[["subject", "total"]].values.tolist() == [["a", 2], ["b", 3]]
     assert len(annotated(CsvOptions(root=str(root))).recordings[0].events) == 2
-    alone = shutil.copy(path, root.with_suffix(".txt"))
+    root.with_suffix(".alone").mkdir()
+    alone = shutil.copy(path, root.with_suffix(".alone"))
     assert pipelines.agreement(alone, root, videos=root)["kappa"].tolist() == [1, 1]
 
 
@@ -324,14 +332,14 @@ def test_a_repeated_trial_or_a_later_phase_has_the_same_animal(root, caplog, set
 def test_an_export_does_not_extend_the_interval_of_its_project(root):
     boris_export(root / "a", {"groom": ".#....#."})
     boris(root / "b", {"groom": ".#....#."}, interval=(0, 4))
-    assert read(root) == {"groom": ".#..????"}
+    assert answered(lambda: read(root), "b/a.boris") == {"groom": ".#..????"}
 
 
 @pytest.mark.parametrize("corrected", [{"groom": ".......#"}, {"wash": ".##.###."}])
 def test_corrected_detections_do_not_return(root, corrected):
     elan(root / "a", GROOM | REAR, "found.csv")
     table(root / "b", corrected)
-    assert read(root) == corrected
+    assert answered(lambda: read(root), "b/events.csv") == corrected
 
 
 def test_observers_agree_on_the_frames_that_both_labelled(root):
@@ -447,11 +455,10 @@ def test_a_single_arena_has_a_name_only_next_to_others(root):
         ("day2_labels.csv", [["", "groom", "speed"], *([n, 0, n / 7] for n in range(80))]),
     ],
 )
-def test_a_file_without_readable_labels_is_named_and_stops_nothing(root, caplog, name, rows):
+def test_a_file_without_readable_labels_can_be_ignored(root, name, rows):
     ethovision(root, GROOM)
     save(root / name, rows)
-    assert read(root) == GROOM
-    assert name in caplog.text
+    assert answered(lambda: read(root), "ignore") == GROOM
 
 
 def test_a_technical_column_does_not_hide_the_behaviours(root):
@@ -489,7 +496,7 @@ def test_labels_at_the_nominal_rate_of_a_video_with_dropped_frames(tmp_path, wri
 def test_a_table_without_a_label_column_adds_only_if_named_so(root, name, added):
     table(root / "a", GROOM)
     save(root / name, [["video", "start", "end", "sound"], ["day1", 4, 7, "rear"]])
-    assert read(root) == GROOM | added
+    assert answered(lambda: read(root), "ignore") == GROOM | added
 
 
 @pytest.mark.parametrize("cell", [-1, "Unlabeled"])

@@ -84,13 +84,12 @@ def test_a_budget_that_would_be_wrong_or_do_harm_is_refused(tmp_path, row, out, 
         budget(table(tmp_path / "mine.csv", row), "-o", tmp_path / out)
 
 
-def test_a_recording_that_the_file_does_not_name_is_reported(tmp_path, caplog):
+def test_a_recording_that_the_file_does_not_name_is_asked_about(tmp_path):
     for name in ("day", "quiet"):
         write_clip(tmp_path / f"films/{name}.avi", "down", seconds=5)
 
-    budget(table(tmp_path / "mine.csv", "day.avi,1,3,wave,"), "--videos", tmp_path / "films")
-
-    assert str(tmp_path / "films/quiet.avi") in caplog.text
+    with pytest.raises(PipelineError, match=r"films/quiet\.avi"):
+        budget(table(tmp_path / "mine.csv", "day.avi,1,3,wave,"), "--videos", tmp_path / "films")
     with pytest.raises(PipelineError, match="found a video"):
         budget(tmp_path / "films/day.avi")
 

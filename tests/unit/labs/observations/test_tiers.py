@@ -18,7 +18,7 @@ from tests.annotation_files import write_eaf
 from tests.unit.labs.observations.test_missing_passes import two_days  # noqa: F401
 from tests.unit.labs.observations.test_observed_time import budget, kappas
 
-pytestmark = pytest.mark.usefixtures("two_days")
+pytestmark = pytest.mark.usefixtures("usual_answers", "two_days")
 
 EARLY, LATE = [(0, 5, "moving")], [(5, 10, "moving")]
 DAY1 = [("lab/day1.avi", 0)]

@@ -16,6 +16,8 @@ from tests.films import write_moving_square
 from tests.searches import motion, searched, write_search
 from tests.unit.labs.observations.test_observed_time import observation, project
 
+pytestmark = pytest.mark.usefixtures("usual_answers")
+
 NUM_FRAMES = 120  # at 10 fps
 COLUMNS = ["video", "start", "end", "label", "subject"]
 

@@ -15,10 +15,13 @@ from pipelines.labs.studies.event_labels import Entry
 from pipelines.runner.plan.stage import hashed_settings
 from pipelines.settings.datasets import CsvOptions
 from tests.annotation_files import write_eaf
+from tests.answers import answered
 from tests.films import greys, write_film
 from tests.searches import motion, searched, write_search
 from tests.unit.labs.observations.test_observed_time import observation, project
 from tests.unit.video.test_timeline import FPS, write_with_sound
+
+pytestmark = pytest.mark.usefixtures("usual_answers")
 
 
 @pytest.fixture(autouse=True)
@@ -78,7 +81,7 @@ def test_a_table_of_marks_counts_beside_the_editors_table():
     write("annotations.csv", "a.avi,1,3,groom,", "a.avi,6,12,nothing,")
     write("intervals.csv", "a.avi,0,6,nothing,")
     write("older.csv", "a.avi,0,20,nothing,", "a.avi,1,4,groom,", "a.avi,15,16,groom,")
-    assert budget(".", "total", "observed") == [[2, 12]]
+    assert answered(lambda: budget(".", "total", "observed"), "annotations.csv") == [[2, 12]]
     assert annotated_recordings(CsvOptions(root="."))[0].observed == (("", 0, 12),)
 
 
@@ -87,56 +90,6 @@ def test_marks_and_an_observation_interval_add_up():
     project(later=observation(("", "rest", 7, 8), interval=(6, 12), videos=("a.avi",)))
     assert ["rest", 3, 12] in budget(".", "label", "total", "observed")
     assert annotated_recordings(CsvOptions(root="."))[0].observed == (("", 0, 12),)
-
-
-@pytest.mark.parametrize(
-    ("rows", "other_rows", "total"),
-    [
-        (["1,3,groom,"], ["2,5,rear,"], 6),
-        (["1,1,start,", "1,3,groom,"], ["1,1,start,", "2,5,rear,"], 6),
-        (["0,6,nothing,", "1,3,groom,"], ["6,12,nothing,", "7,8,groom,"], 4),
-        (["0,6,nothing,", "1,3,groom,"], ["8,9,groom,", "11,12,groom,"], 5),
-        (["0,6,nothing,"], ["1,3,rear,"], 3),
-    ],
-)
-def test_the_editors_table_does_not_replace_what_it_has_not_coded(rows, other_rows, total):
-    table = Path(write("annotations.csv", *(f"a.avi,{row}" for row in rows)))
-    write("other.csv", *(f"a.avi,{row}" for row in other_rows), "b.avi,1,2,rear,")
-    with pytest.raises(ConfigError, match=r"other\.csv"):
-        time_budget(".")
-    table.rename("first.csv")
-    assert time_budget(".")["total"].sum() == total
-
-
-@pytest.mark.parametrize(
-    "older_rows",
-    [
-        ["1,3,wash,mouse1", "8,9,wash,mouse1"],
-        ["1,4,groom,ann", "8,9,rear,ann"],
-        ["8,9,groom,ann"],
-        ["2,4,groom,"],
-        ["1.2,3.4,wash,mouse1"],
-        ["1,2,face,ann", "2,3,body,ann"],
-        ["8,9,groom,ann", "11,12,groom,ann"],
-    ],
-)
-def test_the_editors_table_replaces_the_file_that_it_corrects(older_rows):
-    write("annotations.csv", "a.avi,1,3,groom,ann")
-    write("older.csv", *(f"a.avi,{row}" for row in older_rows))
-    assert budget(".", "label", "total") == [["groom", 2]]
-
-
-def test_the_editors_table_may_relabel_a_recordings_only_bout():
-    write("annotations.csv", "a.avi,4,5,groom,")
-    write("older.csv", "a.avi,4,5,rear,", "b.avi,1,3,groom,", "b.avi,4,7,rear,")
-
-    assert budget(".", "label", "total") == [["groom", 1], ["rear", 0], ["groom", 2], ["rear", 3]]
-
-
-def test_the_editors_table_may_drop_a_recordings_only_class():
-    write("annotations.csv", "a.avi,,,nothing,", "b.avi,1,3,groom,")
-    write("older.csv", "a.avi,4,5,rear,", "b.avi,1,3,groom,")
-    assert budget(".", "label", "total") == [["groom", 0], ["groom", 2]]
 
 
 @pytest.mark.parametrize(
@@ -221,20 +174,6 @@ def test_passes_in_sessions_keep_their_own_classes():
             rows = f"{start},{start + 10},nothing,", f"{start + 1},{start + 3},{label},"
             write(f"{label}_{start}.csv", *(f"{v}.avi,{row}" for v in videos for row in rows))
     assert budget(".", "label", "observed") == [["groom", 20], ["rear", 20], ["groom", 20]]
-
-
-def test_partly_coded_passes_in_sessions_are_not_taken_for_one():
-    marks = {
-        "w": (0, 6, "groom"),
-        "x": (6, 12, "groom"),
-        "y": (11, 16, "rear"),
-        "z": (16, 20, "rear"),
-    }
-    for name, (start, end, label) in marks.items():
-        bouts = (f"a.avi,{start + offset},{start + offset + 1},{label}," for offset in (1, 2.5))
-        write(f"{name}.csv", f"a.avi,{start},{end},nothing,", *bouts)
-    with pytest.raises(ConfigError, match="reviewed_classes"):
-        time_budget(".")
 
 
 def write_rows(path, rows):
@@ -326,25 +265,6 @@ def test_marked_sessions_add_up(tables, observed):
     assert time_budget(".")["observed"].tolist() == observed
 
 
-def test_an_overlap_at_the_border_does_not_make_sessions_passes():
-    write("x.csv", "a.avi,0,7,nothing,", "a.avi,1,3,groom,")
-    write("y.csv", "a.avi,6,13,nothing,", "a.avi,9,10,rear,")
-    write("z.csv", "a.avi,13,20,nothing,", "a.avi,15,16,groom,")
-    with pytest.raises(ConfigError, match="reviewed_classes"):
-        time_budget(".")
-
-
-def test_marks_that_may_be_of_sessions_or_of_passes_are_refused():
-    write("x.csv", "a.avi,0,8,nothing,", "a.avi,1,3,groom,")
-    write("y.csv", "a.avi,8,20,nothing,", "a.avi,9,10,rear,")
-    with pytest.raises(ConfigError, match="reviewed_classes"):
-        time_budget(".")
-    for name, label in (("x.csv", "groom"), ("y.csv", "rear")):
-        table = pd.read_csv(name).assign(reviewed_classes=[f'["{label}"]', ""])
-        table.to_csv(name, index=False)
-    assert budget(".", "label", "observed") == [["groom", 8], ["rear", 12]]
-
-
 def test_variables_with_times_are_no_events():
     write("t.csv", "a.avi,1,3,groom,")
     Path("sessions.csv").write_text("video,start,end,dose\na.avi,10:00:00,10:00:20,high")
@@ -407,7 +327,7 @@ def test_the_partners_of_a_stimulus_get_no_zeros_in_boris():
             None,
         ),
         (["1,2,groom,"], ["1,2,groom,", "4,6,rear,"], [1, 2]),
-        (["1,2,groom,", "4,6,groom,"], ["4,6,groom,", "8,9,groom,"], [4]),
+        (["1,2,groom,", "4,6,groom,"], ["4,6,groom,", "8,9,groom,"], None),
         (
             ["1,2,groom,", "3,4,groom,", "5,6,groom,"],
             ["3,4,groom,", "5,6,groom,", "7,8,groom,"],
@@ -428,7 +348,7 @@ def test_versions_and_parts_of_one_coding_are_told_from_observers(first, second,
         if totals:
             assert sorted(total for (total,) in budget(".", "total")) == totals
         else:
-            with pytest.raises(ConfigError, match=r"[xy]\.csv and [xy]\.csv"):
+            with pytest.raises(ConfigError, match=r"x\.csv \+ y\.csv"):
                 time_budget(".")
 
 
@@ -458,9 +378,8 @@ def test_two_observers_stop_only_what_needs_their_recording():
     assert budget(".", "total", recordings="b.avi") == [[1]]
     with pytest.raises(ConfigError, match="`observations`"):
         time_budget(".", recordings="a.avi")
-    with pytest.raises(ConfigError, match="anna") as error:
+    with pytest.raises(ConfigError, match="anna"):
         annotated_recordings(CsvOptions(root="."))
-    assert "`observations`" not in str(error.value)  # Training has no such setting.
 
 
 @pytest.mark.parametrize("newer", ["anna.csv", "ben.csv"])
@@ -470,7 +389,7 @@ def test_two_codings_are_refused_unless_they_agree(newer):
     os.utime(newer, (2e9, 2e9))
 
     for read in (lambda: time_budget("."), lambda: annotated_recordings(CsvOptions(root="."))):
-        with pytest.raises(ConfigError, match=r"anna\.csv and ben\.csv"):
+        with pytest.raises(ConfigError, match=r"anna\.csv \+ ben\.csv"):
             read()
     assert agreement("anna.csv", "ben.csv")["matched"].tolist() == [1, 1]
     write("ben.csv", "a.avi,1,3.001,groom,")
@@ -480,7 +399,7 @@ def test_two_codings_are_refused_unless_they_agree(newer):
 def test_two_models_of_one_behaviour_are_refused():
     for end in (3, 5):
         write_search(f"{end}.csv", searched("a.avi", (1, end, "groom", 0.9)), model=f"m{end}")
-    with pytest.raises(ConfigError, match=r"3\.csv and 5\.csv"):
+    with pytest.raises(ConfigError, match=r"3\.csv \+ 5\.csv"):
         time_budget(".")
 
 
@@ -600,7 +519,7 @@ def test_a_renamed_recording_does_not_cost_a_search_its_zeros(of_b):
         with pytest.raises(DatasetError, match=r"monday\.avi"):
             time_budget(path)
         Path("events.csv.observed.json").unlink()
-        path.write_text(path.read_text() + "b.avi,,,nothing\n")
+        path.write_text(path.read_text().replace("probability", "score") + "b.avi,,,nothing\n")
     assert budget(path, "total") == [[len(of_b)], [2]]
 
 
@@ -614,20 +533,15 @@ def test_a_sidecar_with_a_lost_animal_is_not_to_be_removed():
         time_budget(path)
 
 
-def test_detections_without_their_sidecar_are_not_trained_on():
+def test_detections_without_their_sidecar_are_refused():
     path = write_search("events.csv", searched("a.avi", (1, 3, "groom", 0.9)))
     Path("events.csv.observed.json").unlink()
 
     with pytest.raises(DatasetError, match=r"events\.csv\.observed\.json"):
         annotated_recordings(CsvOptions(root="."))
-    assert budget(path, "total") == [[2]]
+    with pytest.raises(DatasetError, match="probability"):
+        time_budget(path)
     pd.read_csv(path).drop(columns="probability").to_csv(path, index=False)
-    assert annotated_recordings(CsvOptions(root="."))[0].events
-
-
-@pytest.mark.parametrize("cell", ["", "1", "0.5", "0.75"])
-def test_a_persons_probabilities_are_no_detections(cell):
-    Path("t.csv").write_text(f"video,start,end,label,probability\na.avi,1,3,groom,{cell}\n")
     assert annotated_recordings(CsvOptions(root="."))[0].events
 
 

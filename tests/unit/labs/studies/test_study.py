@@ -38,6 +38,8 @@ from tests.annotation_files import write_eaf
 from tests.films import write_moving_square
 from tests.unit.labs.observations.test_observed_time import observation, project
 
+pytestmark = pytest.mark.usefixtures("usual_answers")
+
 FPS = 10
 # The frames of each kind of video. The last has a dropout from 4 to 8 s.
 FRAMES = {"short": range(100), "long": range(200), "failed": [*range(40), *range(80, 120)]}
@@ -214,7 +216,7 @@ def test_the_folders_in_a_name_choose_among_videos(add_video, caplog, events):
     budget = pipelines.time_budget(events)
 
     assert budget[["video", "percent"]].values.tolist() == [["study/drug/day1.mp4", 25]]
-    assert [record["topic"] for record in budget.attrs["assumptions"]] == ["video"]
+    assert any("drug/day1" in record["where"] for record in budget.attrs["assumptions"])
     assert (
         pipelines.agreement(events, shutil.copy("study/events.csv", "b.csv")).attrs["seconds"] == 20
     )
@@ -340,7 +342,7 @@ def test_a_budget_lacks_no_table_with_an_unknown_label_column(add_video, name, l
     table(Path("study/events"), "a.mp4", 1, 2)
     save(f"study/{name}.csv", *lines)
     if is_refused:
-        with pytest.raises(DatasetError, match=f"{name}.csv"):
+        with pytest.raises(ConfigError, match=f"{name}.csv"):
             pipelines.time_budget("study")
     else:
         assert pipelines.time_budget("study")["events"].tolist() == [1]
@@ -395,18 +397,17 @@ def test_all_commands_report_the_same_assumptions(add_video, caplog):
     save("study/export.csv", header, *rows)
     save("study/export copy.csv", header, *rows)
     write_eaf("study/day2.eaf", {"hand": [(1, 2, "moving")], "foot": [(1, 2, "moving")]})
-    save("study/day2.TextGrid")
 
     records = [
         Assumption(**record) for record in pipelines.time_budget("study").attrs["assumptions"]
     ]
     lines = {*describe_assumptions(records)}
 
-    topics = {"unread file", "file", "video", "class", "repeated coding", "time"}
+    topics = {"file", "video", "class", "time"}
     assert {record.topic for record in records} == topics
     assert any("22 s" in line for line in lines)
     assert lines == {*caplog.messages}
-    on_time = review_times(annotated(CsvOptions(root="study")).sources.values())
+    on_time = review_times(annotated(CsvOptions(root="study")).sources.values(), Path("study"))
     of_training = update_annotations("study", {"adapter": "csv", "root": "study"})
     assert lines <= {*of_training, *describe_assumptions(on_time)}
     caplog.clear()

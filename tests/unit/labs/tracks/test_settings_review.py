@@ -5,6 +5,8 @@ import pytest
 from pipelines import time_budget
 from pipelines.labs.tracks.aligned_tracks import read_aligned_tracks
 
+pytestmark = pytest.mark.usefixtures("usual_answers")
+
 
 @pytest.mark.slow
 @pytest.mark.parametrize(

@@ -1,0 +1,270 @@
+"""Combine the sources of one video: files, or the observations of a BORIS project.
+
+No source outranks another. Sources of different animals, classes or stated time are added, equal
+events count once, and any other difference is a question (docs/studies.md).
+"""
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from itertools import combinations
+from pathlib import Path
+
+from pipelines.io.errors import option
+from pipelines.io.file_identity import digest_of
+from pipelines.io.system import relative
+from pipelines.labs.annotations.annotation_table import class_key
+from pipelines.labs.annotations.intervals import ALWAYS, Span, merged, shared, within, without
+from pipelines.labs.annotations.observation import Observation, behaviour_of, companions
+from pipelines.labs.annotations.study_steps import Observations
+from pipelines.labs.annotations.timed_events import NOTHING, POINT_SECONDS, Event
+from pipelines.labs.studies.annotation_files import USUAL_TABLE
+from pipelines.labs.studies.marked_time import find_marked_part, list_marks
+from pipelines.labs.studies.study_file import Question, StudyFile
+
+# Two copies of one coding differ by rounding, or by a frame if one has labels by frame.
+ROUNDING_SECONDS, FRAME_SECONDS = 0.011, 0.11
+ADD = "add"
+_WORD = r"(?<![^\W\d_]){}(?![^\W\d_])"
+# The classes with events in each series: the files whose paths differ only in the video's name.
+SeriesClasses = Mapping[str, set[str]]
+
+
+def name_series(file: str, names: Sequence[str]) -> str:
+    """Return the name that the file of one video shares with those of other videos.
+
+    It has * for the first of `names` that it contains, in any spelling:
+
+    >>> name_series("1/Day 01_events.csv", ["day_1", "1"]), name_series("annotations.csv", ["a"])
+    ('1/*_events.csv', 'annotations.csv')
+    """
+    for name in filter(None, names):
+        words = re.findall(r"\d+|[^\W\d_]+", name) or [re.escape(name)]
+        parts = (rf"(?<!\d)0*{int(w)}(?!\d)" if w.isdecimal() else _WORD.format(w) for w in words)
+        if match := re.fullmatch(rf"(?i)(.*?){r'[\W_]*'.join(parts)}([^/]*\.\w+)", file) or (
+            re.fullmatch(rf"(?i)(.*/|){re.escape(name)}(/.*)", file)
+        ):
+            return f"{match[1]}*{match[2]}"
+    return file
+
+
+def name_source(source: Observation, folder: Path) -> str:
+    return ": ".join(filter(None, [relative(source.file, folder), source.name]))
+
+
+def digest_source(source: Observation, splits_modifiers: bool) -> str:
+    """Hash a source's rows for one video, so that a later change to them can be noticed."""
+    rows = sorted(
+        (
+            f"{start:.3f} {end:.3f}",
+            class_key(label if splits_modifiers else behaviour_of(label)),
+            who,
+        )
+        for start, end, label, who in source.events
+    )
+    return digest_of(ascii([rows, [f"{a:.3f} {b:.3f}" for a, b in source.intervals]]).encode())[:12]
+
+
+def drop_replaced(sources: Observations) -> list[Observation]:
+    """Drop the sources whose rows the editor has copied to its table, unless they have changed."""
+    remaining = [*sources]
+    for table in sources:
+        replaced = [
+            source
+            for source in remaining
+            if source.digest in table.replaces.values() and source.file != table.file
+        ]
+        if replaced and table in remaining:
+            remaining[remaining.index(table)] = _inherit(table, replaced[-1])
+            remaining = [source for source in remaining if source not in replaced]
+    return remaining
+
+
+def _inherit(table: Observation, source: Observation) -> Observation:
+    """Keep what a table can't state: the place in a BORIS sequence, tracks and variables."""
+    unedited = [
+        bout
+        for bout in source.chapter.split_bouts
+        for event in table.events
+        if bout[2:] == event[2:]
+        if min(abs(bout.start - event.start), abs(bout.end - event.end)) < ROUNDING_SECONDS
+    ]
+    chapter = source.chapter._replace(split_bouts=unedited)
+    variables = {**source.variables, **table.variables}
+    return table._replace(chapter=chapter, tracks=source.tracks, variables=variables)
+
+
+def combine_sources(
+    sources: Observations,
+    classes: SeriesClasses,
+    answers: StudyFile,
+    is_selected: Callable[[Observation], bool],
+) -> list[Observation]:
+    """Return what counts of a video's sources. Of equal events, the later source keeps its own.
+
+    `is_selected` says whether the user gave a source's folder, and so asked for its numbers.
+    """
+    coded = merged(span for one in sources if one.session_subjects for span in one.intervals)
+    filled = [one for one in sources if not (one.is_blank and shared(one.intervals, coded))]
+    pairs = [
+        (i, j)
+        for (i, first), (j, second) in combinations(enumerate(filled), 2)
+        if first.file != second.file or "" != first.name != second.name != ""
+    ]
+    questions = {(i, j): _make_question(filled[i], filled[j], answers) for i, j in pairs}
+    counted = dict(enumerate(filled))
+    for (i, j), (question, names) in questions.items():
+        if (answer := answers.ask(question, is_needed=False)) in names and {i, j} <= {*counted}:
+            used, unused = (i, j) if answer == names[0] else (j, i)
+            del counted[used if is_selected(filled[unused]) > is_selected(filled[used]) else unused]
+    for (i, j), (question, _) in questions.items():
+        if not {i, j} <= {*counted}:
+            continue
+        repeated = _find_repeated(filled[i], filled[j], classes)
+        if repeated is None:
+            answers.ask(question)
+            tolerance = _find_tolerance(filled[i], filled[j])
+            repeated = {e for e in filled[i].events if _has_twin(e, filled[j].events, tolerance)}
+        rest = [e for e in counted[i].events if e not in repeated or e.label == NOTHING]
+        counted[i] = counted[i]._replace(events=rest)
+        if repeated and _adds_nothing(counted[i], filled[j]):
+            del counted[i]
+    return _limit_to_focal_animals([*counted.values()])
+
+
+def _make_question(
+    first: Observation, second: Observation, answers: StudyFile
+) -> tuple[Question, list[str]]:
+    """Return the question about two sources, and their names in it."""
+    names = [first.series, second.series]
+    text = (
+        "These sources differ for the same video. Add their events (parts of one coding), or use "
+        "only one (two observers, or two versions)?"
+    )
+    if first.file == second.file:
+        text += f" A budget or comparison can also select {option('observations')}."
+    changed = [
+        source
+        for table, source in ((first, second), (second, first))
+        if name_source(source, table.file.parent) in table.replaces
+    ]
+    if changed or names[0] == names[1]:
+        names = [name_source(source, answers.folder) for source in (first, second)]
+    item = " + ".join(sorted(names))
+    if changed:
+        item += f" ({changed[0].digest})"
+        text = "A source has changed since the editor copied its rows. Which counts?"
+    return Question("several_sources", item, text, (ADD, *sorted(names)), first.video), names
+
+
+def list_classes(source: Observation, other: Observation, classes: SeriesClasses) -> set[str]:
+    """Return the classes that `source` was coded for, as far as they tell it from `other`."""
+    if source.is_explicit or (source.marks and classes[source.series]):
+        return {*filter(source.observed, source.behaviours)}
+    coded = source.coded_behaviours | {behaviour_of(e.label) for e in source.chapter.extents}
+    if source.series != other.series:
+        coded |= classes[source.series]
+    # Mutually exclusive states, such as rest and walk, are coded together.
+    return coded | {second for first, second in source.scheme.exclusions if first in coded}
+
+
+def find_markers(first: Observation, second: Observation) -> set[str]:
+    """Return the point events, such as a trial's start, that two coding passes both have."""
+    common = first.coded_behaviours & second.coded_behaviours
+    sides = [[e for e in one.events if e.label in common] for one in (first, second)]
+    are_passes = first.coded_behaviours > common < second.coded_behaviours
+    are_points = all(event.start == event.end for side in sides for event in side)
+    return common if are_passes and are_points and _are_equal(sides, POINT_SECONDS) else set()
+
+
+def list_animals(source: Observation) -> set[str]:
+    return {*source.subjects, *source.session_subjects} - {""}
+
+
+def _find_repeated(
+    first: Observation, second: Observation, classes: SeriesClasses
+) -> set[Event] | None:
+    """Return the events of `first` that `second` repeats; None if they differ where both looked."""
+    pair, markers = (first, second), find_markers(first, second)
+    if _is_revision(first, second) or _is_revision(second, first):
+        return None
+    animals = list_animals(first) & list_animals(second)
+    are_named = list_animals(first) and list_animals(second)
+    repeated = {event for event in first.events if event.label in markers}
+    common = list_classes(first, second, classes) & list_classes(second, first, classes)
+    for label in common - markers:
+        times = [shared(one.observed(label), find_marked_part(one)) for one in pair]
+        # A source that states no time may cover more than the other, or less.
+        time = [ALWAYS] if [ALWAYS] in times and all(times) else shared(*times)
+        # A source without subjects, such as an export for FERAL, may be about any animal.
+        for subject in [*animals, ""] if are_named else [None]:
+            sides = [_select_events(one, label, subject, time) for one in pair]
+            is_focal = are_named and not animals
+            if is_focal and not all(sides):
+                continue
+            if not _are_equal(sides, POINT_SECONDS if is_focal else _find_tolerance(*pair)):
+                return None
+            repeated.update(sides[0])
+    return repeated
+
+
+def _is_revision(source: Observation, other: Observation) -> bool:
+    """Return whether `source` is an outdated copy of `other`, or only relabels its bouts."""
+    bouts, others = ({e[:2] for e in one.events if e.label != NOTHING} for one in (source, other))
+    # Users correct another program's export in annotations.csv, also by hand.
+    is_relabelled = source.file.name == USUAL_TABLE and bool(bouts) and bouts == others
+    is_relabelled &= source.coded_behaviours.isdisjoint(other.coded_behaviours)
+    return is_relabelled or name_source(other, source.file.parent) in source.replaces
+
+
+def _select_events(
+    source: Observation, label: str, subject: str | None, time: Sequence[Span]
+) -> list[Event]:
+    """Return the events in `time`. A point on its boundary may belong to an adjacent trial."""
+    edges = {edge for span in time for edge in span} - {0.0}
+    return [
+        event
+        for event in source.events
+        if behaviour_of(event.label) == label and subject in (None, event.subject)
+        if within([event], time) and not (event.start == event.end and event.start in edges)
+    ]
+
+
+def _find_tolerance(*sources: Observation) -> float:
+    rates = [source.fps for source in sources if source.origin or source.num_frames]
+    return max([ROUNDING_SECONDS, *(max(FRAME_SECONDS, fps and 1 / fps) for fps in rates)])
+
+
+def _are_close(first: Sequence[float], second: Sequence[float], tolerance: float) -> bool:
+    return all(a == b or abs(a - b) <= tolerance for a, b in zip(first, second, strict=True))
+
+
+def _are_equal(sides: Sequence[Sequence[Event]], tolerance: float) -> bool:
+    first, second = map(merged, sides)
+    pairs = zip(first, second, strict=False)
+    return len(first) == len(second) and all(_are_close(*pair, tolerance) for pair in pairs)
+
+
+def _has_twin(event: Event, events: Sequence[Event], tolerance: float) -> bool:
+    return any(e[2:] == event[2:] and _are_close(e[:2], event[:2], tolerance) for e in events)
+
+
+def _adds_nothing(source: Observation, other: Observation) -> bool:
+    """Return whether a source without its repeated events states nothing that `other` lacks."""
+    if source.coded_behaviours or list_marks(source) or list_animals(source) - list_animals(other):
+        return False
+    if ALWAYS in source.intervals and not source.is_explicit:
+        return True
+    return not any(without(source.observed(b), other.observed(b)) for b in source.behaviours)
+
+
+def _limit_to_focal_animals(sources: Observations) -> list[Observation]:
+    """Let a source that lists no animals cover those with events in it, and their companions."""
+    together = companions(source.session_subjects for source in sources)
+    limited = []
+    for source in sources:
+        # A marker without a subject, in each sample, doesn't make their animals companions.
+        watched = (together[name] for name in source.session_subjects - {""} or {""})
+        is_focal = source.session_subjects and not source.subjects
+        unwatched = frozenset(together).difference(*watched) if is_focal else frozenset()
+        limited.append(source._replace(skipped_subjects=unwatched))
+    return limited

@@ -1,0 +1,133 @@
+"""Which files and videos belong to a study, beyond the path that a command was given."""
+
+import os
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
+from itertools import takewhile
+from pathlib import Path
+
+from pipelines.io.errors import PipelineError
+from pipelines.io.system import absolute
+from pipelines.labs.annotations.assumptions import Assumption
+from pipelines.labs.annotations.event_files import FORMATS
+from pipelines.labs.annotations.intervals import ALWAYS
+from pipelines.labs.annotations.observation import Observation, Readings
+from pipelines.labs.annotations.sheets import EventFile, ending_of
+from pipelines.labs.annotations.study_steps import Observations
+from pipelines.labs.annotations.timed_events import NOTHING, Event
+from pipelines.labs.studies.annotation_files import READ, ask_about_file, list_files, read_files
+from pipelines.labs.studies.study_file import Question, StudyFile
+from pipelines.labs.studies.study_videos import Mention, RecordingIndex, VideoMatcher, locate
+from pipelines.labs.tracks.track_files import without_track_files
+from pipelines.video.video_files import find_video_files
+
+NO_EVENTS, NOT_ANNOTATED = "no_events", "not_annotated"
+ABOVE = "These files in the folder above name the study's videos. Are they part of the study?"
+
+
+def is_below(path: Path | str, folder: Path) -> bool:
+    return Path(absolute(path)).is_relative_to(absolute(folder))
+
+
+def list_outside_files(folder: Path, answers: StudyFile) -> list[Path]:
+    """Return the study's files outside `folder`, and those directly in the folder above it."""
+    is_part = absolute(folder) != absolute(answers.folder)
+    in_study = list_files(answers.folder) if is_part else []
+    return [*(file for file in in_study if not is_below(file, folder)), *_list_above(answers)]
+
+
+def _list_above(answers: StudyFile) -> list[Path]:
+    endings = {ending for file_format in FORMATS for ending in file_format.endings}
+    with suppress(PermissionError):
+        files = Path(os.path.normpath(answers.folder / "..")).iterdir()
+        return without_track_files(
+            sorted(f for f in files if ending_of(f) in endings and f.is_file())
+        )
+    return []
+
+
+def read_outside(
+    folder: Path,
+    videos: Iterable[Path],
+    open_file: Callable[[Path], EventFile],
+    answers: StudyFile,
+    is_training: bool,
+    excluded: Path | None = None,
+) -> tuple[Readings, dict[Mention, Path]]:
+    """Read the files outside `folder` that name a video in it, or one of `videos`."""
+    readings, paths = {}, {}
+    spellings, matcher = {locate(video): video for video in videos}, VideoMatcher(answers.folder)
+    for file in list_outside_files(folder, answers):
+        if excluded and is_below(file, excluded):
+            continue
+        is_above = not is_below(file, answers.folder)
+        matches = {}
+        with suppress(*[PipelineError] * is_above):  # Any file may be in the folder above.
+            reading = read_files(
+                [file], folder, open_file, answers, is_training or is_above
+            ).readings
+            matches = matcher.match(reading).paths
+        for mention, video in matches.items():
+            if locate(video).is_relative_to(folder.resolve()):
+                inner = locate(video).relative_to(folder.resolve())
+                spellings.setdefault(locate(video), folder / inner)
+            if locate(video) not in spellings:
+                continue
+            is_detected = any(part.is_detected for part in reading[file].observations)
+            if not is_above or (not is_detected and ask_about_file(file, ABOVE, answers) == READ):
+                readings[file], paths[mention] = reading[file], spellings[locate(video)]
+    return readings, paths
+
+
+def find_tables_above(folder: Path) -> list[Question]:
+    """Return the open questions about annotations of a folder's videos in the folder above."""
+    answers = StudyFile(folder)
+    read_outside(folder, (), EventFile, answers, is_training=True)
+    return [question for question in answers.questions if question.text == ABOVE]
+
+
+def make_video_question(video: Path | str, answers: StudyFile) -> Question:
+    text = "These videos have no annotations. Did they show no events, or were they not annotated?"
+    choices = NO_EVENTS, NOT_ANNOTATED
+    return Question("videos_without_annotations", answers.name(video), text, choices, str(video))
+
+
+def add_unannotated(
+    observations: Observations,
+    videos: Collection[Path],
+    answers: StudyFile,
+    is_needed: bool,
+    assumptions: list[Assumption],
+) -> Iterator[Observation]:
+    """Ask about `videos`, which no file names, and about ELAN templates that nobody filled in."""
+    coded = {part.video for part in observations if part.events or not _may_be_template(part)}
+    blank = {part.video for part in observations} - coded
+    left_out = set()
+    for video in sorted({*blank, *(path.as_posix() for path in videos)}):
+        answer = answers.ask(make_video_question(video, answers), is_needed)
+        if answer == NO_EVENTS:
+            file = answers.paths[-1]
+            yield Observation(video, [Event(*ALWAYS, NOTHING)], file=file, series=file.name)
+        elif answer:
+            left_out.add(video)
+            text = f"not annotated, says {answers.path}. If it has no events, mark it whole"
+            assumptions += [Assumption("video", text, video)] if is_needed else []
+    yield from (part for part in observations if part.video not in left_out)
+
+
+def _may_be_template(observation: Observation) -> bool:
+    is_ours = observation.is_detected or observation.scheme.is_closed
+    return observation.file.suffix.lower() == ".eaf" and not is_ours
+
+
+def list_videos(folder: Path, is_recursive: bool) -> Iterator[Path]:
+    files = takewhile(lambda file: is_recursive or "/" not in file.path, find_video_files(folder))
+    index = RecordingIndex(folder, [file.path for file in files if file.is_usable])
+    return (folder / path for path in index.paths)
+
+
+def drop_named(videos: Iterable[Path], names: Sequence[Path]) -> set[Path]:
+    """Return one path for each of `videos` that is none of `names`, even in another format."""
+    named = {locate(path).with_suffix("") for path in names if path.name}
+    by_place = {locate(video): video for video in videos}
+    return {video for place, video in by_place.items() if place.with_suffix("") not in named}

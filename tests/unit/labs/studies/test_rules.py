@@ -1,0 +1,300 @@
+"""Each rule of docs/studies.md: the cases that need no answer, and those that are asked about."""
+
+import csv
+import json
+from pathlib import Path
+
+import pytest
+
+from pipelines import agreement, time_budget
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
+from pipelines.labs.labelling.annotate_recording import Editor
+from pipelines.labs.labelling.playlist import open_annotations
+from pipelines.labs.studies.event_labels import Entry
+from pipelines.settings.datasets import CsvOptions
+from tests.annotation_files import write_eaf
+from tests.answers import answered, list_questions
+from tests.films import greys, write_film
+from tests.unit.labs.observations.test_observed_time import observation, project
+
+
+@pytest.fixture(autouse=True)
+def in_project(tmp_path, monkeypatch):
+    (tmp_path / "project/lab").mkdir(parents=True)
+    monkeypatch.chdir(tmp_path / "project")
+    add_video("a")
+
+
+def add_video(name):
+    Path("lab", name).parent.mkdir(exist_ok=True)
+    write_film(Path(f"lab/{name}.avi"), greys(40), fps=2)
+
+
+def write(name, *rows):
+    Path("lab", name).parent.mkdir(exist_ok=True)
+    cells = (",".join([*row.split(), ""][:5]) for row in rows)
+    Path("lab", name).write_text("\n".join(["video,start,end,label,subject", *cells]))
+
+
+def budget(path="lab", column="total"):
+    return {
+        " ".join(filter(None, [Path(row.video).stem, row.subject, row.label])): getattr(row, column)
+        for row in time_budget(path).itertuples()
+    }
+
+
+def keys(run=budget):
+    return [question.key for question in list_questions(run)]
+
+
+def edit(folder="lab", removed=(), added=((15, 16, "groom"),)):
+    """Edit the first recording, and return the number of events that the editor showed."""
+    item = open_annotations(Path(folder), CsvOptions(root=folder)).items[0]
+    shown = [event for event in item.table.read(item.path) if event.label != "nothing"]
+    item.table.edit(item.path, [Entry(*row) for row in removed], [Entry(*row) for row in added])
+    return len(shown)
+
+
+@pytest.mark.parametrize("name", ["annotations.csv", "first.csv"])
+@pytest.mark.parametrize(
+    ("first", "second", "totals"),
+    [
+        (["a 1 3 groom"], ["a 2 5 rear"], {"a groom": 2, "a rear": 3}),
+        (["a 1 3 groom ann"], ["a 2 5 groom bo"], {"a ann groom": 2, "a bo groom": 3}),
+        (["a 0 6 nothing", "a 1 3 groom"], ["a 6 9 nothing", "a 7 8 groom"], {"a groom": 3}),
+        (["a 1 3 groom"], ["a 1 3.004 groom"], {"a groom": pytest.approx(2, abs=0.01)}),
+    ],
+    ids=["passes", "focal samples", "sessions", "a copy"],
+)
+def test_sources_that_cannot_conflict_need_no_answer(name, first, second, totals):
+    write(name, *first)
+    write("other.csv", *second)
+    assert budget() == totals
+
+
+@pytest.mark.parametrize(("answer", "total"), [("add", 3), ("anna/*.csv", 2), ("ben/*.csv", 1)])
+def test_one_answer_covers_two_folders(answer, total):
+    add_video("b")
+    for video in "ab":
+        write(f"anna/{video}.csv", f"{video} 1 3 groom")
+        write(f"ben/{video}.csv", f"{video} 5 6 groom")
+    assert (
+        keys() == keys(lambda: annotated_recordings(CsvOptions(root="lab"))) == ["several_sources"]
+    )
+    assert answered(budget, answer) == {"a groom": total, "b groom": total}
+    assert (
+        sum(e.end - e.start for e in annotated_recordings(CsvOptions(root="lab"))[0].events)
+        == total
+    )
+    assert budget("lab/ben")["a groom"] == (3 if answer == "add" else 1)
+    assert agreement("lab/anna", "lab/ben", videos="lab")["matched"].max() == 0
+
+
+def test_a_relabelled_copy_is_no_coding_pass():
+    write("annotations.csv", "a 4 5 groom")
+    write("older.csv", "a 4 5 rear")
+    assert keys() == ["several_sources"]
+    assert answered(budget, "annotations.csv") == {"a groom": 1}
+
+
+@pytest.mark.parametrize("path", ["lab", "lab/events.csv"])
+def test_no_events_covers_only_the_listed_videos(path):
+    write("events.csv", "a 1 3 groom")
+    add_video("b")
+    assert len(annotated_recordings(CsvOptions(root="lab"))) == 2
+    assert answered(lambda: budget(path), "no_events") == {"a groom": 2, "b groom": 0}
+    assert annotated_recordings(CsvOptions(root="lab"))[1].marked == ((0, None),)
+    add_video("c")
+    assert [question.item for question in list_questions(lambda: budget(path))] == ["c.avi"]
+    assert len(time_budget(path, recordings=["a", "b"])) == 2
+
+
+def test_one_file_is_not_asked_about_the_videos_of_others():
+    add_video("b")
+    write("week1.csv", "a 1 3 groom")
+    write("week2.csv", "b 1 3 groom")
+    assert budget("lab/week1.csv") == {"a groom": 2}
+
+
+@pytest.mark.parametrize(("answer", "rows"), [("no_events", 2), ("not_annotated", 1)])
+def test_an_elan_template_may_not_be_coded_yet(answer, rows):
+    add_video("b")
+    write_eaf("lab/a.eaf", {"posture": [(1, 3, "sit")]}, [("a.avi", 0)])
+    write_eaf("lab/b.eaf", {"posture": []}, [("b.avi", 0)])
+    assert keys() == ["videos_without_annotations"]
+    assert len(answered(budget, answer)) == rows
+
+
+@pytest.mark.parametrize(
+    ("rows", "key", "column", "readings"),
+    [
+        (
+            ["a 0 6 nothing", "a 1 4 groom", "a 7 8 groom"],
+            "outside_marks",
+            "percent",
+            {"only_marks": {"a groom": 50}, "whole_video": {"a groom": 20}},
+        ),
+        (
+            ["a 0 6 nothing ann", "a 1 4 groom ann", "a 1 2 groom bo"],
+            "outside_marks",
+            "observed",
+            {
+                "only_marks": {"a ann groom": 6, "a bo groom": 6},
+                "whole_video": {"a ann groom": 6, "a bo groom": 20},
+            },
+        ),
+        (
+            ["a 1 4 groom ann", "a 5 6 groom"],
+            "without_subject",
+            "total",
+            {"ann": {"a ann groom": 4}, "another_animal": {"a ann groom": 3, "a groom": 1}},
+        ),
+        (
+            ["a 1 4 groom", "a_part2 5 6 groom"],
+            "unusable_videos",
+            "total",
+            {"skip": {"a groom": 3}},
+        ),
+    ],
+)
+def test_each_answer_gives_its_reading(rows, key, column, readings):
+    write("events.csv", *rows)
+    for answer, expected in readings.items():
+        Path("lab/study.yaml").unlink(missing_ok=True)
+        assert keys() == [key]
+        assert answered(lambda: budget(column=column), answer) == expected
+
+
+@pytest.mark.parametrize("second", ["a 5 6 rear ann", "a 5 6 groom bo"])
+@pytest.mark.parametrize(
+    ("answer", "totals"), [("zero", [0, 1, 2, 2]), ("not_observed", [1, 2, 2])]
+)
+def test_a_missing_file_of_a_class_or_animal_is_asked_about(second, answer, totals):
+    add_video("b")
+    write("first.csv", "a 1 3 groom ann", "b 1 3 groom ann")
+    write("second.csv", second)
+    assert keys() == ["without_events"]
+    assert sorted(answered(budget, answer).values()) == totals
+
+
+def test_marks_of_different_times_and_classes_may_be_sessions():
+    write("x.csv", "a 0 8 nothing", "a 1 3 groom")
+    write("y.csv", "a 8 20 nothing", "a 9 10 rear")
+    assert answered(lambda: budget(column="observed"), "zero") == {"a groom": 20, "a rear": 20}
+    Path("lab/study.yaml").unlink()
+    observed = answered(lambda: budget(column="observed"), "not_observed")
+    assert observed == {"a groom": 8, "a rear": 12}
+
+
+@pytest.mark.parametrize("name", ["parts.csv", "a.TextGrid"])
+def test_an_unreadable_file_stops_the_budget_until_it_is_ignored(name):
+    write("events.csv", "a 1 3 groom")
+    write(name, "a 5 x groom")
+    assert keys() == ["files"]
+    assert answered(budget, "ignore") == {"a groom": 2}
+
+
+def audacity():
+    Path("lab/a.txt").write_text("1\t3\tgroom\n5\t6\trear\n")
+
+
+def elan():
+    write_eaf("lab/a.eaf", {"posture": [(1, 3, "groom"), (5, 6, "rear")]}, [("a.avi", 0)])
+
+
+def boris():
+    events = ("male", "groom", 1, 3), ("female", "rest", 5, 6)
+    project("lab/a.boris", a=observation(*events, interval=(0, 12), videos=["a.avi"]))
+
+
+def frames():
+    rows = (f"{n},{int(2 <= n < 6)},{int(10 <= n < 12)}" for n in range(30))
+    Path("lab/a_labels.csv").write_text("\n".join(["frame,groom,rear", *rows]))
+
+
+def marked_passes():
+    write("groom.csv", "a 0 10 nothing", "a 1 3 groom")
+    write("rear.csv", "a 15 16 rear")
+
+
+def focal_samples():
+    write("ann.csv", "a 0 10 nothing ann", "a 1 3 groom ann")
+    write("annotations.csv", "a 5 6 groom bo")
+
+
+@pytest.mark.parametrize("make", [audacity, elan, boris, frames, marked_passes, focal_samples])
+def test_the_editor_adds_a_bout_to_any_source(make):
+    make()
+    files = {p: p.read_bytes() for p in Path("lab").iterdir() if p.name != "annotations.csv"}
+    totals, observed = budget(), budget(column="observed")
+    row = next(row for row in totals if row.endswith("groom") and totals[row])
+    subject = row.removeprefix("a ").removesuffix("groom").strip()
+
+    assert edit(added=[(8, 9, "groom", subject)]) == 2
+    assert budget() == totals | {row: totals[row] + 1}
+    assert budget(column="observed") == observed
+    assert edit(removed=[(8, 9, "groom", subject)], added=[]) == 3
+    assert budget() == totals
+    assert files == {path: path.read_bytes() for path in files}
+
+
+def test_an_only_bout_is_relabelled_or_deleted_in_the_editor():
+    add_video("b")
+    write("events.csv", "a 4 5 rear", "b 1 3 groom")
+    edit(removed=[(4, 5, "rear")], added=[(4, 5, "groom")])
+    assert budget() == {"a groom": 1, "b groom": 2}
+    edit(removed=[(4, 5, "groom")], added=[])
+    assert budget() == {"a groom": 0, "b groom": 2}
+
+
+def test_each_later_change_of_a_replaced_source_is_asked_about():
+    write("events.csv", "a 1 3 groom")
+    edit()
+    for end in (4, 5):
+        write("events.csv", f"a 1 {end} groom")
+        assert keys() == ["several_sources"]
+        assert answered(budget, "annotations.csv") == {"a groom": 3}
+
+
+def test_the_editor_shows_the_table_in_the_folder_above():
+    Path("lab/videos").mkdir()
+    Path("lab/a.avi").rename("lab/videos/a.avi")
+    write("events.csv", "videos/a.avi 1 3 groom", "videos/a.avi 5 6 groom")
+    assert keys(lambda: budget("lab/videos")) == ["files"]
+    assert edit("lab/videos") == 2
+    assert budget() == budget("lab/videos") == {"a groom": 4}
+
+
+def test_a_subfolder_has_the_studys_rows_for_its_own_videos():
+    Path("lab/a.avi").unlink()
+    for week in "12":
+        add_video(f"week{week}/a")
+    write("events/all.csv", "week1/a.avi 1 3 groom", "week2/a.avi 1 6 groom")
+    Path("lab/study.yaml").touch()
+    assert budget("lab/week2") == {"a groom": 5}
+    (recording,) = annotated_recordings(CsvOptions(root="lab/week1"))
+    assert (recording.path, recording.events[0].end) == ("a.avi", 3)
+
+
+def test_a_study_that_begins_in_the_editor_needs_no_answer():
+    add_video("b")
+    handlers = Editor(open_annotations(Path("lab"), CsvOptions(root="lab")), "").list_handlers()
+    change = {"removed": [], "added": [{"start": 1, "end": 3, "label": "groom"}]}
+    handlers["POST edit/<int:index>"](0, json.dumps(change).encode())
+    assert budget() == {"a groom": 2}
+
+
+def test_the_two_tables_name_their_sources_and_are_not_read_back():
+    marked_passes()
+    before = time_budget("lab", tables="lab/tables")
+    tables = {
+        path.stem: [(row["source"], row["label"], float(row["end"])) for row in rows]
+        for path in Path("lab/tables").glob("*.csv")
+        for rows in [csv.DictReader(path.read_text(encoding="utf-8-sig").splitlines())]
+    }
+    groom, rear = map(str, (Path("lab/groom.csv"), Path("lab/rear.csv")))
+    assert tables == {
+        "events": [(groom, "groom", 3), (rear, "rear", 16)],
+        "observed": [(groom, "groom", 10), (rear, "rear", 20)],
+    }
+    assert time_budget("lab", tables="lab/tables").equals(before)

@@ -20,6 +20,7 @@ pytestmark = pytest.mark.slow
 RATE = f"video,fps\n,{FPS}\n"
 
 
+@pytest.mark.usefixtures("usual_answers")
 def test_track_files_stand_in_for_videos(workspace, monkeypatch):
     work = workspace(datasets={"mice": {"root": "mice"}, "new": {"root": "new", "labels": "none"}})
     monkeypatch.chdir(work.folder)

@@ -47,6 +47,8 @@ def drop_earlier_rounds(sources: Observations) -> list[Observation]:
                 rest = _remove_time(
                     rest, labels, [ALWAYS] if is_unedited else later.review.intervals
                 )
+                for label in sorted(rest.behaviours - labels):
+                    rest = _remove_time(rest, [label], later.observed(label))
             elif later.review and source.review and _is_same_search(source, later):
                 marked = without(later.review.intervals, source.review.intervals)
                 rest = _remove_detections(rest, later, marked)

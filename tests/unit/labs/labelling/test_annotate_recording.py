@@ -28,6 +28,7 @@ from pipelines.labs.studies.event_labels import Entry, EventTable
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.datasets.generate_demo import write_video
 from pipelines.video.frame_times import frame_times
+from tests.answers import answered
 from tests.editor import EditorPage
 from tests.numbered_videos import SIZE, number_in, write_numbered
 from tests.unit.labs.labelling.conftest import write_clip
@@ -399,7 +400,7 @@ def test_a_list_of_classes_gives_no_zeros_once_the_events_are_deleted():
     post("class", {"name": "eat"})
     post("edit/<int:index>", {"removed": [DIG], "added": []}, index=0)
 
-    assert time_budget(TABLE)["total"].tolist() == [1]
+    assert answered(lambda: time_budget(TABLE), "not_annotated")["total"].tolist() == [1]
 
 
 def test_a_typed_class_outlasts_its_events_but_not_a_renaming():

@@ -49,9 +49,12 @@ def is_answers_table(path: Path) -> bool:
 
 
 def ask_about_file(
-    file: Path, text: str, answers: StudyFile, is_needed: bool = True, is_readable: bool = True
+    file: Path,
+    text: str,
+    answers: StudyFile,
+    is_needed: bool = True,
+    choices: tuple[str, ...] = (READ, IGNORE),
 ) -> str:
-    choices = (READ, IGNORE) if is_readable else (IGNORE,)
     return answers.ask(Question("files", answers.name(file), text, choices), is_needed)
 
 
@@ -71,7 +74,7 @@ def read_files(
 
     def ask(file: Path, problem: str) -> None:
         text = f"{problem}\nCorrect that, or ignore the file if it has no events of the study."
-        ask_about_file(file, text, answers, not is_training, is_readable=False)
+        ask_about_file(file, text, answers, not is_training, choices=(IGNORE,))
 
     for file in (path for path in paths if answers.get("files", answers.name(path)) != IGNORE):
         try:

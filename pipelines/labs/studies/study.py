@@ -64,6 +64,7 @@ from pipelines.labs.studies.study_recordings import (
 from pipelines.labs.studies.study_scope import (
     ABOVE,
     add_unannotated,
+    ask_if_replaced,
     drop_named,
     is_below,
     list_videos,
@@ -178,9 +179,14 @@ def _read_source(source: StudySource, answers: StudyFile) -> StudyFiles:
         and not source.is_alone
         and (files.readings or answers.paths or not is_training)
     ):
-        videos = _match(_make_matcher(source, files.readings), files, source, answers).paths
+        matches = _match(_make_matcher(source, files.readings), files, source, answers).paths
+        # A review that was added for training doesn't bring other annotations of its videos.
+        reviews = {
+            file for file, one in files.readings.items() if any(p.review for p in one.observations)
+        }
+        videos = [video for (file, _), video in matches.items() if file not in reviews]
         readings, outside = read_outside(
-            path, videos.values(), open_file, answers, is_training, source.other_side
+            path, videos, open_file, answers, is_training, source.other_side
         )
         files = files._replace(readings={**files.readings, **readings}, outside=outside)
     if files.readings or is_training:
@@ -250,6 +256,8 @@ def _assemble(
     )
     observations = [*unify_names(observations, source.selection.splits_modifiers, assumptions)]
     is_budget = not (source.dataset or compared)
+    if is_budget and source.path.is_file():
+        ask_if_replaced(source.path, observations, answers)
     if not compared:
         unnamed = _list_unnamed(source, observations, matches, readings, answers)
         paths |= {path.as_posix(): path for path in unnamed}

@@ -4,6 +4,7 @@ import os
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import takewhile
+from os.path import isfile
 from pathlib import Path
 
 from pipelines.io.errors import PipelineError
@@ -15,7 +16,13 @@ from pipelines.labs.annotations.observation import Observation, Readings
 from pipelines.labs.annotations.sheets import EventFile, ending_of
 from pipelines.labs.annotations.study_steps import Observations
 from pipelines.labs.annotations.timed_events import NOTHING, Event
-from pipelines.labs.studies.annotation_files import READ, ask_about_file, list_files, read_files
+from pipelines.labs.studies.annotation_files import (
+    READ,
+    USUAL_TABLE,
+    ask_about_file,
+    list_files,
+    read_files,
+)
 from pipelines.labs.studies.study_file import Question, StudyFile
 from pipelines.labs.studies.study_videos import Mention, RecordingIndex, VideoMatcher, locate
 from pipelines.labs.tracks.track_files import without_track_files
@@ -84,6 +91,18 @@ def find_tables_above(folder: Path) -> list[Question]:
     answers = StudyFile(folder)
     read_outside(folder, (), EventFile, answers, is_training=True)
     return [question for question in answers.questions if question.text == ABOVE]
+
+
+def ask_if_replaced(file: Path, observations: Observations, answers: StudyFile) -> None:
+    """Ask before a budget of one file leaves out the corrections that were made in the editor."""
+    folders = {file.parent, answers.folder, *(Path(part.video).parent for part in observations)}
+    for table in filter(isfile, sorted(folder / USUAL_TABLE for folder in folders)):
+        content = table.read_bytes()
+        if any(part.digest.encode() in content for part in observations):
+            text = (
+                f"{table} has corrections of this file. Give the study's folder, or read it alone:"
+            )
+            ask_about_file(file, text, answers, choices=(READ,))
 
 
 def make_video_question(video: Path | str, answers: StudyFile) -> Question:

@@ -256,6 +256,23 @@ def test_each_later_change_of_a_replaced_source_is_asked_about():
         assert answered(budget, "annotations.csv") == {"a groom": 3}
 
 
+def test_a_budget_of_one_file_is_told_of_its_corrections():
+    write("events.csv", "a 1 3 groom")
+    edit()
+    assert keys(lambda: budget("lab/events.csv")) == ["files"]
+    assert answered(lambda: budget("lab/events.csv"), "read") == {"a groom": 2}
+    assert budget() == {"a groom": 3}
+
+
+def test_a_review_for_training_brings_no_other_annotations_of_its_video():
+    write("events.csv", "a 1 3 groom")
+    add_video("../new")
+    write("../observer.csv", "new.avi 1 3 groom")
+    rows = "video,start,end,label,review_status", "../new.avi,0,9,nothing,reviewed"
+    Path("lab/from_review.csv").write_text("\n".join([*rows, "../new.avi,1,2,groom,"]))
+    assert [len(one.events) for one in annotated_recordings(CsvOptions(root="lab"))] == [1, 1]
+
+
 def test_the_editor_shows_the_table_in_the_folder_above():
     Path("lab/videos").mkdir()
     Path("lab/a.avi").rename("lab/videos/a.avi")

@@ -210,8 +210,9 @@ def _find_repeated(
 def _is_revision(source: Observation, other: Observation) -> bool:
     """Return whether `source` is an outdated copy of `other`, or only relabels its bouts."""
     bouts, others = ({e[:2] for e in one.events if e.label != NOTHING} for one in (source, other))
-    # Users correct another program's export in annotations.csv, also by hand.
-    is_relabelled = source.file.name == USUAL_TABLE and bool(bouts) and bouts == others
+    # Users correct detections anywhere, and another program's export in annotations.csv.
+    may_correct = other.is_detected or source.file.name == USUAL_TABLE
+    is_relabelled = may_correct and bool(bouts) and bouts == others
     is_relabelled &= source.coded_behaviours.isdisjoint(other.coded_behaviours)
     return is_relabelled or name_source(other, source.file.parent) in source.replaces
 

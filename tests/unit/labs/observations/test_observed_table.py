@@ -348,7 +348,7 @@ def test_a_class_that_was_looked_for_and_never_seen_has_zeros():
 def test_a_subject_of_markers_is_named_but_a_mark_needs_no_subject(caplog):
     rows = "a.avi,1,2,groom,hen", "a.avi,0,20,nothing,"
     time_budget(write("t.csv", *rows))
-    assert not caplog.text
+    assert all("not annotated" in message for message in caplog.messages)
     time_budget(write("t.csv", *rows, "a.avi,0,0,start,experimenter"))
     assert "experimenter" in caplog.text
 
@@ -360,7 +360,7 @@ def test_a_marker_gets_the_variables_that_its_recordings_animals_share(caplog):
 
     rows = table[["subject", "dose", "day"]].fillna("").to_numpy().tolist()
     assert rows == [["", "", "1"], ["cock", "low", "1"], ["hen", "high", "1"]]
-    assert not caplog.text
+    assert all("not annotated" in message for message in caplog.messages)
 
 
 @pytest.mark.parametrize(

@@ -28,11 +28,14 @@ def _list_events(recording: ScoredRecording) -> Iterator[dict[str, str]]:
 
 
 def _list_observed(recording: ScoredRecording) -> Iterator[dict[str, str]]:
+    starts = {video: start for video, start, _ in recording.parts}  # In a trial of several videos.
     for row in recording.observed.rows:
         for part in recording.observations:
             if part.watches_subject(row.subject) or not row.subject:
                 spans = [Event(*span, row.label, row.subject) for span in part.observed(row.label)]
-                yield from (_format(part, span) for span in within(spans, row.intervals))
+                shift = starts.get(part.video, 0)
+                time = [(round(a - shift, 6), round(b - shift, 6)) for a, b in row.intervals]
+                yield from (_format(part, span) for span in within(spans, time))
 
 
 def _format(source: Observation, event: Event) -> dict[str, str]:

@@ -4,6 +4,7 @@ import csv
 import json
 from pathlib import Path
 
+import pandas as pd
 import pytest
 
 from pipelines import agreement, time_budget
@@ -315,3 +316,14 @@ def test_the_two_tables_name_their_sources_and_are_not_read_back():
         "observed": [(groom, "groom", 10), (rear, "rear", 20)],
     }
     assert time_budget("lab", tables="lab/tables").equals(before)
+
+
+def test_the_observed_time_of_a_trial_is_listed_by_video():
+    add_video("b")
+    write("events.csv", "a 0 6 nothing", "a 1 3 groom", "b 10 20 nothing")
+    trials = pd.DataFrame({"video": ["a", "b"], "day": "monday"})
+    time_budget("lab", variables=trials, trial="day", tables="read")
+    assert pd.read_csv("read/observed.csv")[["start", "end"]].to_numpy().tolist() == [
+        [0, 6],
+        [10, 20],
+    ]

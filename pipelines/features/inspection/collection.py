@@ -58,9 +58,9 @@ class Collection(NamedTuple):
         table, locate = FeatureTable(table_path), locator()
         rows = {location: row for row, (location, *_) in enumerate(_list_rows(table))}
         videos = [
-            Video(path, NO_ROW, as_text(str(errors[path])))
-            if path in errors
-            else Video(path, rows[as_text(locate(path))])
+            Video(path, row)
+            if path not in errors and (row := rows.get(as_text(locate(path)))) is not None
+            else Video(path, NO_ROW, as_text(str(errors.get(path, "not in the table"))))
             for path in paths
         ]
         return cls(table, videos)

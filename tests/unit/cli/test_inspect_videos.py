@@ -83,6 +83,19 @@ def test_a_table_never_names_a_deleted_or_changed_video_as_an_original():
     assert table.index[table["cluster"].isna()].tolist() == ["videos/1.avi"]
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems refuse such names")
+def test_names_that_are_not_utf8_get_their_rows():
+    Path("videos/0.avi").rename("videos/a\udcff.avi")
+    shutil.copy("videos/a\udcff.avi", "videos/z.avi")
+    Path("videos/bad\udcfe.avi").write_bytes(b"no video")
+
+    inspect_videos("videos")
+    table = inspected("videos")
+
+    assert table["duplicate_of"][r"videos/a\xff.avi"] == "videos/z.avi"
+    assert len(pd.read_csv("inspect.csv")) == 6
+
+
 def test_an_edited_table_is_not_overwritten():
     run("inspect videos -o report.html")
     pd.read_csv("report.csv").assign(keep=True).to_csv("report.csv", index=False)

@@ -479,3 +479,16 @@ def test_a_named_table_is_in_the_working_folder_unless_the_recordings_have_it(fo
 
     assert [*Path().rglob("anna.csv")] == [Path(folder, "anna.csv")]
     assert served[-1] == [Event(0, 9, "sit"), Event(1, 9, "sit")]
+
+
+@pytest.mark.slow
+def test_another_programs_bouts_are_corrected_in_the_browser(editor):
+    labels = Path("cam1/day.txt")
+    labels.write_text("2\t4\tdig\n10\t13\tdig\n")
+    page = editor(open_annotations(VIDEO, OPTIONS))
+
+    page.press("ArrowDown", "Delete")
+    assert time_budget("cam1")["total"].tolist() == [3]
+    page.press("Control+z", "Shift+W", "y")
+    assert time_budget("cam1")["total"].tolist() == [5]
+    assert labels.read_text() == "2\t4\tdig\n10\t13\tdig\n"

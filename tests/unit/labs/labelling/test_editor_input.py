@@ -103,6 +103,23 @@ def test_a_lost_acceptance_is_restored_without_naming_a_blinded_recording(editor
     assert table.read_text() == accepted != older
 
 
+def test_a_linked_table_is_written_once_it_is_writable(editor):
+    Path("lab").mkdir()
+    (shared := Path("lab/shared.csv")).write_text(f"{HEADER}\nday.avi,9,10,sit\n")
+    shared.chmod(0o444)
+    TABLE.symlink_to(shared.absolute())
+    page = editor(playlist())
+
+    page.press("2", "ArrowRight", "2")
+    assert "read-only" in page.tab.inner_text("#unsaved")
+    shared.chmod(0o644)
+    page.tab.click("#retry")
+    page.wait_for("unsaved.hidden")
+
+    assert TABLE.is_symlink()
+    assert saved() == [Event(0, 2, "sit"), Event(9, 10, "sit")]
+
+
 def test_an_edit_whose_response_was_lost_is_saved_once(editor):
     page = editor(playlist()._replace(classes=["sit"]))
     page.tab.route("**/edit/*", lambda route: (route.fetch(), route.abort()), times=1)

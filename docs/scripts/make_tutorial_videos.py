@@ -100,10 +100,10 @@ def write_recordings(folder: Path, rng: np.random.Generator) -> None:
         ("recordings", range(1, 7), "recordings/annotations.csv"),
         ("new_recordings", range(7, 13), "observer.csv"),
     ):
-        rows: list[tuple] = [("video", "start", "end", "label", "group")]
+        rows: list[tuple] = [("video", "start", "end", "label")]
         for mouse in mice:
             video, bouts, time = f"mouse{mouse}.mp4", [], 0.0
-            rows.append((video, "", "", "nothing", f"mouse{mouse}"))
+            rows.append((video, "", "", "nothing"))
             counts = rng.integers(1, 4, len(BEHAVIOURS))
             if mouse in TREATED_MICE:
                 counts[BEHAVIOURS.index("groom")] += 2
@@ -111,7 +111,7 @@ def write_recordings(folder: Path, rng: np.random.Generator) -> None:
                 pause, seconds = rng.integers([3, 4], [12, 25]) / 5
                 bouts += [("rest", pause), (behaviour, seconds)]
                 start, time = time + pause, time + pause + seconds
-                rows.append((video, round(start, 1), round(time, 1), behaviour, f"mouse{mouse}"))
+                rows.append((video, round(start, 1), round(time, 1), behaviour))
             write_video(folder / name / video, render(mouse, [*bouts, ("rest", 2)], rng))
         with (folder / table).open("w", newline="", encoding="utf-8") as file:
             csv.writer(file).writerows(rows)

@@ -27,15 +27,14 @@ def seconds(text: str, may_be_zero: bool = False) -> float:
     return float(match[1]) * SECONDS[match[2]]
 
 
-def add_independent(parser: argparse.ArgumentParser, default: str = "group") -> None:
+def add_independent(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--independent",
         default="",
         metavar="COLUMN",
         help="recordings with the same value in this column count as one independent sample: "
         "video, subject, group, a variable, or boris_observation for videos coded together "
-        f"(default: {default}; else subject; or video if shared subjects would make all "
-        "recordings one sample)",
+        "(default: the answer in study.yaml, or else the only plausible column)",
     )
 
 

@@ -6,12 +6,13 @@ import argparse
 import subprocess
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pipelines.cli.arguments import add_independent, add_machine_options, add_tiers
 from pipelines.cli.settings_file import SettingsFile
-from pipelines.io.errors import ConfigError, PipelineError
+from pipelines.io.errors import ConfigError, DatasetError, PipelineError
 from pipelines.io.provenance import project_folder
 from pipelines.io.system import is_reserved
 from pipelines.io.threads import num_processors
@@ -75,7 +76,7 @@ def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -
         "cross-validation: subject, a variable of the annotations, or boris_observation (default: "
         "that of the last run, or else the independent units)",
     )
-    add_independent(parser, "that of the folds")
+    add_independent(parser)
     parser.add_argument("--name", help="name of the results (default: the folder's name)")
     parser.add_argument(
         "--force", action="store_true", help="train again even if the results are up to date"
@@ -258,6 +259,7 @@ def write_settings(
         check_commands(["pipelines.labs.events.train_network"])
     check_encoder(settings, name)
     _TrainFile(name, settings).save()
+    _ask_about_study(settings["datasets"][name], settings.get("targets", {}).get(name, {}))
     pages = [name, f"{name}_label_next"] if len(source) > 1 else [name]
     files = [*(f"results/{page}.html" for page in pages), *_model_files(name, settings)]
     return name, [*files, "--configfile", str(path)]
@@ -310,9 +312,28 @@ def _check_column(dataset: Section, column: str, option: str) -> None:
             "For clips, use the column group"
         )
     if option == "--folds":
-        group_by_column(column, study, option)  # Raises for an unknown column, or a single group.
+        group_by_column(column, study, str(root), option)  # Raises if it gives a single group.
     else:
         check_dataset_column(column, study, option)
+
+
+def _ask_about_study(dataset: Section, target: Section) -> None:
+    """Raise the study's questions here, since the workflow can't prompt."""
+    from pipelines.labs.annotations.annotation_table import is_user_written, read_annotations
+    from pipelines.labs.datasets.csv_adapter import annotated, table_path
+    from pipelines.labs.datasets.table_draft import units_of
+    from pipelines.labs.observations.dataset_columns import ask_for_dataset_units
+
+    root = Path(dataset["root"]).expanduser()
+    options = _convert_options(dataset, root)
+    path = table_path(root, options)
+    with suppress(DatasetError):  # The workflow reports these.
+        if (study := annotated(options)).recordings:
+            column = target.get("folds") or target.get("independent", "")
+            ask_for_dataset_units(study, str(root), column)
+        elif not options.recording and path.is_file() and is_user_written(path):
+            table = read_annotations(root, path)
+            units_of(table, table.by_clip(), options)
 
 
 def check_folders(*folders: Path | None) -> None:

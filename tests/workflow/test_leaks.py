@@ -120,6 +120,7 @@ def test_no_score_rests_on_a_planted_leak(tmp_path, monkeypatch, make_video):
         write_recording(Path(f"days/{number}.avi"), start, start + 5)
         rows.append(f"{number}.avi,{start},{start + 5},jump,m{number // 2}")
     Path("days/annotations.csv").write_text("\n".join(rows))
+    Path("days/study.yaml").write_text("independent: subject")
     settings = {"datasets": {"days": {"root": "days"}}, "targets": {"days": {"preset": "smoke"}}}
     Path("days.yaml").write_text(yaml.safe_dump(settings))
 

@@ -130,7 +130,7 @@ def time_budget(
         trial,
     )
     warn_of_skipped(study.skipped)
-    budget = _assemble(study, criterion, independent, trial)
+    budget = _assemble(study, criterion, independent, trial, source.path)
     check_sidecars(budget.recordings)
     check_absences(budget.recordings)
     by = find_variable(budget.variables, by) or by
@@ -149,7 +149,6 @@ def time_budget(
             logging.WARNING if caveats.warnings or caveats.validities else logging.INFO, "%s", note
         )
     methods = describe_methods(budget)
-    notes += warn_of_assumed_units(budget, is_used=bool(methods))
     if methods:
         log.info("Methods: %s", methods)
     notes += caveats.validation
@@ -176,7 +175,7 @@ def time_budget(
 
 
 def _assemble(
-    study: BudgetInput, criterion: BoutCriterion, independent: str, trial: str
+    study: BudgetInput, criterion: BoutCriterion, independent: str, trial: str, path: Path
 ) -> StudyBudget:
     by_video = {recording.video: recording for recording in study.recordings}
     observations = chain(*(recording.observations for recording in study.recordings))
@@ -184,20 +183,7 @@ def _assemble(
     recordings = [apply_criterion(by_video[video], criterion) for video in study.selected]
     warnings = study.table.warn_of_unobserved(study.recordings) if study.table else []
     budget = StudyBudget(recordings, study.classes, criterion, warnings=warnings, trial=trial)
-    return budget.with_variables(study.table, independent)
-
-
-def warn_of_assumed_units(budget: StudyBudget, is_used: bool = False) -> list[str]:
-    """Warn if the independent units were guessed, provided that they matter.
-
-    The units matter if `is_used` is set, or if the budget has variables to plot by.
-    """
-    if not (is_used or budget.variables):
-        return []
-    if not (note := budget.find_units().describe_assumption()):
-        return []
-    log.warning("%s", note)
-    return [note]
+    return budget._replace(study=path).with_variables(study.table, independent)
 
 
 def _select_recordings(videos: list[str], names: Sequence[str], out: Path | None) -> list[str]:

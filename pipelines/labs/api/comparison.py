@@ -120,8 +120,6 @@ def agreement(
     pairs = [pair.apply_criterion(criterion) for pair in pairs]
     paired = pair_totals(pairs)
     notes = [*on_reviews, *_list_notes(observations, criterion)]
-    if note := units.describe_assumption():
-        notes.append(note)
     for note in notes:
         log.warning("%s", note)
     table = pd.DataFrame([row._replace(label=row.label or "all classes") for row in compare(pairs)])

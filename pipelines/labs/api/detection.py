@@ -24,7 +24,7 @@ from pipelines.labs.api.arguments import (
     make_criterion,
     output_path,
 )
-from pipelines.labs.api.budgets import budget_beside, check_budget_files, warn_of_assumed_units
+from pipelines.labs.api.budgets import budget_beside, check_budget_files
 from pipelines.labs.api.event_frames import events_frame, make_variable_file
 from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.detections import Detections, Searched
@@ -48,10 +48,15 @@ from pipelines.labs.inference.model import Model
 from pipelines.labs.inference.model_folder import read_model
 from pipelines.labs.inference.paths import no_classes
 from pipelines.labs.inference.search_recording import describe_search
-from pipelines.labs.observations.independence import SUBJECT, check_column
+from pipelines.labs.observations.independence import (
+    SUBJECT,
+    ask_for_units,
+    check_column,
+    list_columns,
+)
 from pipelines.labs.observations.labelled_video import check_labelled_video, write_labelled_video
 from pipelines.labs.observations.time_budget import budget_bytes
-from pipelines.labs.observations.variables import VariableTable
+from pipelines.labs.observations.variables import VariableTable, list_video_cells
 from pipelines.labs.tracks.track_files import find_track_files
 from pipelines.labs.web_pages.build_new_recordings_page import detections_report
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS
@@ -121,7 +126,7 @@ def find_events(
     recordings = _list_recordings(model, videos)
     search = describe_search(model, recordings, sensitivity, criterion)
     variable_table = VariableTable(variable_file, recordings) if variable_file else None
-    _check_independent(independent, model, variable_table)
+    _check_independent(independent, model, variable_table, recordings, out or Path())
     paths = event_paths(out, recordings) if out else {}
     if out:
         _check_outputs(out, paths, search.identity)
@@ -164,14 +169,17 @@ def _list_recordings(model: Model, paths: Sequence[str]) -> list[str]:
     return _without_links(listed_videos(paths, "instead" if uses_video else "also"))
 
 
-def _check_independent(independent: str, model: Model, table: VariableTable | None) -> None:
-    """Check early that `independent` will be a column of the time budget."""
-    columns = [*table.list_levels()] if table else []
-    if table and table.subject_variable in columns:
-        columns.append(SUBJECT)
+def _check_independent(
+    independent: str, model: Model, table: VariableTable | None, videos: Sequence[str], out: Path
+) -> None:
+    """Settle the time budget's independent units early, unless the tracks' names may decide."""
+    cells = [cell for video in videos for cell in list_video_cells(video, [], table)]
     if any(isinstance(member, Events) and member.cutting == "each" for member in model.members):
-        columns.append(SUBJECT)
-    check_column(independent, columns)
+        check_column(independent, {SUBJECT, *list_columns(cells)})
+        return
+    check_column(independent, list_columns(cells))
+    if table:
+        ask_for_units(videos, cells, out, independent)
 
 
 def _without_links(videos: Sequence[str]) -> list[str]:
@@ -250,8 +258,9 @@ def _write(
         return [out]
     table, budget = budget_beside(out), detections.to_budget()
     warnings = variable_table.warn_of_unobserved(budget.recordings) if variable_table else []
-    budget = budget._replace(warnings=warnings).with_variables(variable_table, independent)
-    warn_of_assumed_units(budget)
+    budget = budget._replace(warnings=warnings, study=out).with_variables(
+        variable_table, independent
+    )
     for sentence in [*warnings, *budget.list_caveats().validation]:
         log.warning("%s", sentence)
     files = event_files(out, detections, paths) | {

@@ -4,11 +4,11 @@ If such a column could affect the evaluation but is ambiguous, the user is asked
 """
 
 import re
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
 from itertools import pairwise
+from pathlib import Path
 
 from pipelines.io.errors import DatasetError, listed
 from pipelines.labs.annotations.annotation_table import COLUMNS, AnnotationTable
@@ -17,15 +17,15 @@ from pipelines.labs.annotations.columns import Title, title
 from pipelines.labs.annotations.timed_events import parse_seconds
 from pipelines.labs.datasets.class_folders import INDEPENDENT
 from pipelines.labs.datasets.scene_groups import scene_of
+from pipelines.labs.studies.study_file import MIN_UNITS, Question, StudyFile
 from pipelines.settings.datasets import CsvOptions
 
 Columns = Mapping[str, Mapping[str, str]]  # column heading -> clip -> cell
+Partition = Mapping[str, object]  # clip -> its role, fold or group
 
 MAX_FOLDS = 20
 # Matches a cross-validation fold such as "3" or "fold_3". Fold -1 means training only.
 _FOLD = re.compile(r"(?:(?:fold|split)[ _-]*)?(-?\d{1,3})(?:\.0)?", re.IGNORECASE)
-# Matches "session" in several languages. A session may be a whole day with several subjects.
-_SESSION = re.compile("sess|sitzung|séance|sesi|sesj|сесси|会话|セッション", re.IGNORECASE)
 # A column with only these values is a flag, not a subject id.
 _YES_AND_NO = frozenset(
     ("0", "1", "yes", "no", "y", "n", "true", "false", "x", "ja", "nein", "oui", "non", "si", "sí")
@@ -103,101 +103,99 @@ def columns_in_use(table: AnnotationTable) -> list[str]:
     ]
 
 
-def animals(table: AnnotationTable) -> tuple[str, Mapping[str, str]]:
-    """Choose the column that groups the clips if `group` is missing; return its heading and cells.
+def animals(table: AnnotationTable, options: CsvOptions) -> tuple[str, Mapping[str, str]]:
+    """Return the heading and cells of the column that groups the clips if `group` is missing."""
+    if table.groups or options.recording:
+        return "", {}
+    return _coarsest(_ask_for_columns(table, {}, options))
 
-    A column of subjects is preferred to one of recordings. If the same subject names recur in most
-    recordings, they may be mere positions, such as a cage called left in each video. The recordings
-    are then chosen if the table's splits hold out recordings but not subjects.
+
+def find_units(table: AnnotationTable, groups: Mapping[str, str], options: CsvOptions) -> Columns:
+    """Return the columns, such as subject, in which clips with equal values must share a fold.
+
+    `groups` has each clip's group or "".
     """
-    columns, splits = _grouping_columns(table), _own_splits(table)
-    choose = _finest if splits or table.groups else partial(_coarsest, table)
-    heading, subjects = choose(columns["subject"])
-    for name, recordings in columns["recording"].items():
-        if table.groups or not _recurring_names(subjects, recordings):
-            continue
-        if _holds_out(splits, recordings) and not _holds_out(splits, subjects):
-            return name, recordings
-        if not (splits or _SESSION.search(name) or _is_counter(name, recordings, subjects)):
-            raise _which_animal(table, [heading, name])
-    if subjects or columns["recording"]:
-        return (heading, subjects) if subjects else choose(columns["recording"])
-    if columns["unclear"]:
-        raise _which_animal(table, [*columns["unclear"]])
-    labels = {row.clip: row.values["label"] for row in table.rows}
-    # Ignore id columns whose value determines the label: they identify classes, not animals.
-    ids = {name: texts for name, texts in columns["id"].items() if not _determines(texts, labels)}
-    return next(iter(ids.items()), ("", {}))
+    if options.recording == INDEPENDENT:
+        return {}
+    # Ignore groups that are named after a clip's path: they only keep identical files together.
+    named = {c: g for c, g in groups.items() if g and not scene_of(g) and g not in groups}
+    columns = _ask_for_columns(table, named, options)
+    return {heading: _casefolded(texts) for heading, texts in columns.items()}
 
 
-def _is_counter(heading: str, recordings: Mapping[str, str], subjects: Mapping[str, str]) -> bool:
-    """Return whether a column only numbers each subject's recordings, as in take 1 and take 2."""
-    return (
-        not title(heading).kinds & {"source", "video", "file"}
-        and len({*recordings.values()}) <= len({*subjects.values()})
-        and bool(_recurring_names(recordings, subjects))
-    )
-
-
-def _grouping_columns(table: AnnotationTable) -> Mapping[str, Columns]:
-    columns: dict[str, dict[str, dict[str, str]]] = defaultdict(dict)
+def _ask_for_columns(
+    table: AnnotationTable, groups: Mapping[str, str], options: CsvOptions
+) -> Columns:
+    """Return the columns to hold out beside `groups`; ask if that is unclear, and matters."""
+    by_kind = defaultdict[str, dict[str, dict[str, str]]](dict)
     for heading, column, texts in _extra_columns(table):
         names = {*texts.values()}
         if 1 < len(names) < len(texts) and not {name.casefold() for name in names} <= _YES_AND_NO:
-            columns[_animal_kind(column)][heading] = texts
+            by_kind[_animal_kind(column)][heading] = texts
+    labels = {row.clip: row.values["label"] for row in table.rows}
+    # An id whose value determines the label identifies a class, not an animal.
+    ids = {name: texts for name, texts in by_kind["id"].items() if not _determines(texts, labels)}
+    columns = by_kind["subject"] | by_kind["recording"]
+    if groups:  # `group` may be a copy of the ids, and new rows may have only an id.
+        columns |= {name: texts for name, texts in ids.items() if groups.items() <= texts.items()}
+    columns = columns or ({} if groups else by_kind["unclear"] or ids)
+    answers, neither = StudyFile(Path(options.root)), "group" if groups else "scene"
+    answer = answers.get("independent")
+    if answer == neither:
+        return {}
+    if answer in columns:
+        return {answer: columns[answer]}
+    if columns and not _are_clear(columns, groups, _own_splits(table), by_kind["unclear"]):
+        counts = ", ".join(f"{name} gives {len({*columns[name].values()})}" for name in columns)
+        text = (
+            f"Which column of {table.path} names the animals, people or recordings that must not "
+            f"be both trained and tested on? Never choose a species or treatment. Groups: {counts}"
+        )
+        choices = (*columns, "all", neither) if len(columns) > 1 else (*columns, neither)
+        answers.ask(Question("independent", "", text, choices))
+        answers.check_answered()
     return columns
 
 
-def _coarsest(table: AnnotationTable, columns: Columns) -> tuple[str, Mapping[str, str]]:
-    """Return the column with the coarsest grouping, such as cage rather than mouse."""
-    for heading, texts in columns.items():
-        if all(_determines(other, texts) for other in columns.values()):
-            return heading, texts
-    if columns:
-        raise _which_animal(table, [*columns])
-    return "", {}
+def _are_clear(
+    columns: Columns, groups: Mapping[str, str], splits: Sequence[Partition], unclear: Columns
+) -> bool:
+    """Return whether the splits, the groups or a plausible column hold out all the columns."""
+    heading, coarsest = _coarsest(columns)
+    coarsest, names = _casefolded(coarsest), [*columns.values()]
+    # Splits that hold out most values were meant to hold out all, unlike those that mix species.
+    if splits and all(_share_divided(split, texts) < 0.5 for split in splits for texts in names):
+        return True
+    if groups and not any(_share_divided(groups, texts) for texts in names):
+        return True
+    if len({*coarsest.values()}) < MIN_UNITS or heading in unclear:
+        return False
+    if splits:
+        return len(columns) == 1 and not groups
+    return not any(_share_divided(coarsest, texts) for texts in (groups, *names))
 
 
-def _finest(columns: Columns) -> tuple[str, Mapping[str, str]]:
-    return max(columns.items(), key=lambda column: len({*column[1].values()}), default=("", {}))
+def _coarsest(columns: Columns) -> tuple[str, Mapping[str, str]]:
+    """Return the column with the fewest values, such as cage rather than mouse."""
+    return min(columns.items(), key=lambda column: len({*column[1].values()}), default=("", {}))
 
 
-def _own_splits(table: AnnotationTable) -> list[Mapping[str, object]]:
+def _own_splits(table: AnnotationTable) -> list[Partition]:
     """Return a map from clip to role for each split, or else one map from clip to fold."""
     rows = table.by_clip()
-    splits: list[Mapping[str, object]] = [
+    splits: list[Partition] = [
         {clip: row[split] for clip, row in rows.items() if row[split] in ("train", "test")}
         for split in table.splits
     ]
     return [*filter(None, splits or [folds_of(table)])]
 
 
-def _holds_out(splits: Sequence[Mapping[str, object]], names: Mapping[str, str]) -> bool:
-    return all(_determines({c: names[c] for c in names.keys() & roles}, roles) for roles in splits)
-
-
-def _recurring_names(names: Mapping[str, str], groups: Mapping[str, str]) -> set[str]:
-    """Return the subject names, such as `left`, that each group reuses for another individual.
-
-    `names` and `groups` map each clip to its subject name and its group. A name counts as reused if
-    it occurs in every group. A name that occurs in most groups counts too, if shared names link all
-    the groups.
-    """
-    by_group = defaultdict(set)
-    for clip in names.keys() & groups.keys():
-        by_group[groups[clip]].add(names[clip])
-    counts = Counter(name for together in by_group.values() for name in together)
-    frequent = {name for name, count in counts.items() if count > max(1, len(by_group) / 2)}
-    if frequent and {*counts} in by_group.values() and min(map(len, by_group.values())) > 1:
-        # Every name is reused: each cage has a mouse 1, even if only some have a mouse 4.
-        return {*counts}
-    everywhere = {name for name in frequent if counts[name] == len(by_group)}
-    names_by_group = [together - everywhere for together in by_group.values()]
-    linked, size = set(sorted(frequent - everywhere)[:1]), 0
-    while size < len(linked):
-        size = len(linked)
-        linked = linked.union(*(together for together in names_by_group if together & linked))
-    return frequent if linked | everywhere == {*counts} else everywhere
+def _share_divided(partition: Partition, names: Mapping[str, str]) -> float:
+    """Return the share of names whose clips are in several parts."""
+    parts = defaultdict(set)
+    for clip in names.keys() & partition.keys():
+        parts[names[clip].casefold()].add(partition[clip])
+    return sum(len(of_name) > 1 for of_name in parts.values()) / max(1, len(parts))
 
 
 def _animal_kind(column: Title) -> str:
@@ -208,78 +206,15 @@ def _animal_kind(column: Title) -> str:
     return "id" if column.kinds == {"id"} and not column.rest else ""
 
 
-def _determines(texts: Mapping[str, str], outcomes: Mapping[str, object]) -> bool:
+def _determines(texts: Mapping[str, str], outcomes: Partition) -> bool:
     """Return whether clips with equal `texts` always have equal `outcomes`."""
     return len({(text, outcomes.get(clip)) for clip, text in texts.items()}) == len(
         {*texts.values()}
     )
 
 
-def _which_animal(table: AnnotationTable, headings: Sequence[str]) -> DatasetError:
-    return DatasetError(
-        f"{table.path}: which clips show the same animal or person? Candidates: column "
-        f"{listed(headings)}. Rename the right one to `group`, so that its clips are never in "
-        "both the training and the test set. Prefix the others with `note` to ignore them"
-    )
-
-
-def find_units(table: AnnotationTable, groups: Mapping[str, str], options: CsvOptions) -> Columns:
-    """Return the columns, such as subject, in which clips with equal values must share a fold.
-
-    Columns of subjects and of recordings qualify. `groups` has each clip's group or "". Names that
-    recur across groups, such as `left`, are omitted, so a returned column may be empty.
-    """
-    if options.recording == INDEPENDENT:
-        return {}
-    columns = _grouping_columns(table)
-    # Ignore groups that are named after a clip's path: they only keep identical files together.
-    named = {c: g for c, g in groups.items() if g and not scene_of(g) and g not in groups}
-    # Find the column that `group` was copied from: new rows may have a value only in that column.
-    origins = (
-        (heading, names)
-        for kind in ("subject", "recording", "id")
-        for heading, names in columns[kind].items()
-        if named.items() <= names.items()
-    )
-    origin, names = next(origins, ("", named)) if named else animals(table)
-    named = _casefolded(names)
-    units = {origin: named} if origin else {}
-
-    def without_recurring(texts: Mapping[str, str]) -> dict[str, str]:
-        recurring = _recurring_names(folded := _casefolded(texts), named)
-        return {clip: name for clip, name in folded.items() if name not in recurring}
-
-    labels = _casefolded({row.clip: row.values["label"] for row in table.rows})
-    _, individuals = _finest(columns["subject"])
-    for heading, texts in columns["subject"].items():
-        if not _is_species(heading, texts, individuals) and not _restates(texts, labels):
-            units.setdefault(heading, without_recurring(texts))
-    for heading, texts in columns["recording"].items():
-        if origin and not _SESSION.search(heading) and (recordings := without_recurring(texts)):
-            units.setdefault(heading, recordings)
-    return units
-
-
-def _is_species(heading: str, texts: Mapping[str, str], individuals: Mapping[str, str]) -> bool:
-    """Return whether a column holds kinds of subjects, such as mouse and rat, not individuals."""
-    kinds = _casefolded(texts)
-    both = {clip: individuals[clip].casefold() for clip in individuals.keys() & kinds.keys()}
-    num_kinds = len({*kinds.values()})
-    return (
-        (num_kinds == 2 or heading.casefold() == "animal")
-        and num_kinds == len({kinds[clip] for clip in both}) < len({*both.values()})
-        and _determines(both, kinds)
-    )
-
-
 def _casefolded(texts: Mapping[str, str]) -> dict[str, str]:
     return {clip: text.casefold() for clip, text in texts.items() if text}
-
-
-def _restates(texts: Mapping[str, str], labels: Mapping[str, str]) -> bool:
-    """Return whether a column's values correspond one-to-one to the class labels."""
-    labelled = {clip: texts[clip].casefold() for clip in texts.keys() & labels.keys()}
-    return _determines(labelled, labels) and _determines(labels, labelled)
 
 
 def folds_of(table: AnnotationTable) -> Mapping[str, int]:

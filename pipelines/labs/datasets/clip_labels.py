@@ -90,12 +90,7 @@ def _read_user_table(table: AnnotationTable, options: CsvOptions) -> tuple[Rows,
         ask_about_labels(table)
     remarks = []
     if not options.recording and not table.groups:
-        try:
-            _, animal_by_clip = animals(table)
-        except DatasetError as error:
-            if not table.splits:
-                raise
-            animal_by_clip, remarks = {}, [str(error)]
+        _, animal_by_clip = animals(table, options)
         for clip, row in rows.items():
             row["group"] = animal_by_clip.get(clip, "")
     if missing := describe_missing(table):

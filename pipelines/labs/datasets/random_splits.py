@@ -46,6 +46,7 @@ from pipelines.labs.datasets.table_draft import (
 )
 from pipelines.labs.datasets.table_sync import TableSync
 from pipelines.labs.datasets.user_table import check_user_table
+from pipelines.labs.studies.study_file import OpenQuestionsError
 from pipelines.settings.checks import converted
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.datasets.listing import explain_permission_error
@@ -81,6 +82,8 @@ def update_annotations(
             if messages := remarks_on(root, options, path):
                 return messages
             return update() if copy else update_file(path, update)
+        except OpenQuestionsError:
+            raise
         except (ConfigError, DatasetError, NewerFormatError) as error:
             # Start the message with the configuration file, which the user may have to edit.
             settings = Path(f"{name}.yaml")
@@ -143,9 +146,9 @@ def _add_splits(table: AnnotationTable, options: CsvOptions) -> Draft:
     if rows and not present:
         raise DatasetError(missing)
     remedy = "Enter the class of each clip in column label"
-    heading, names = animals(table)
+    heading, names = animals(table, options)
     forget_inferred(present)
-    if names and not options.recording and not any(row.get("group") for row in present.values()):
+    if names and not any(row.get("group") for row in present.values()):
         for clip, row in present.items():
             row["group"] = names.get(clip, "")
         messages.append(

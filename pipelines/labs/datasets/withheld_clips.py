@@ -48,7 +48,8 @@ def withhold_leaks(
 ) -> Listing:
     """Remove from each split's training set the clips that share an `Origin` with a test clip."""
     videos = listing.videos
-    origins, scenes, cameras, messages = _find_origins(dataset, videos, table, options)
+    origins, scenes, cameras = _find_origins(dataset, videos, table, options)
+    messages = list[str]()
     roles = {video.path: {**video.roles} for video in videos}
     remarks, refusals, final_only = [], {}, defaultdict(list)
     all_kinds = set[str]()
@@ -150,8 +151,8 @@ def _list_choices(table: AnnotationTable, kinds: Sequence[str]) -> Iterator[str]
 
 def _find_origins(
     dataset: str, videos: Sequence[Video], table: AnnotationTable, options: CsvOptions
-) -> tuple[Mapping[str, list[Origin]], Mapping[str, Origin], Mapping[str, str], list[str]]:
-    """Return each clip's `Origin`s, inferred scene and undivided fixed camera, and messages.
+) -> tuple[Mapping[str, list[Origin]], Mapping[str, Origin], Mapping[str, str]]:
+    """Return each clip's `Origin`s, inferred scene and undivided fixed camera.
 
     A scene counts as an origin only for clips without a named group or subject. Copies of a clip
     share all their origins.
@@ -188,15 +189,8 @@ def _find_origins(
     for copies in find_copies(dataset, options.root, states, options.recording == INDEPENDENT):
         joint = [Origin(CONTENT, copies[0]), *chain(*(origins[clip] for clip in copies))]
         origins.update(dict.fromkeys(copies, joint))
-    messages = [
-        f"the values of column {heading} recur across groups, so the scores apply only to these "
-        f"values. To test on new ones, copy {heading} into column group and delete the split "
-        "columns"
-        for heading, names in units.items()
-        if not names
-    ]
     undivided = {name for name in cameras if name and not is_divided(name)}
-    return origins, scenes, {c: name for c, name in inferred.items() if name in undivided}, messages
+    return origins, scenes, {c: name for c, name in inferred.items() if name in undivided}
 
 
 def _fixed_cameras(scenes: Mapping[str, str], labels: Mapping[str, str]) -> set[str]:

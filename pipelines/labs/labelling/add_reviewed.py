@@ -20,12 +20,15 @@ from pipelines.labs.annotations.review_table import CLASSES, REVIEWED, STATUS, s
 from pipelines.labs.annotations.skipped import warn_of_skipped
 from pipelines.labs.annotations.timed_events import NOTHING, Event, seconds_text
 from pipelines.labs.datasets.csv_adapter import annotated, table_path
-from pipelines.labs.datasets.recordings import Recording
+from pipelines.labs.datasets.recordings import AnnotatedDataset, Recording
 from pipelines.labs.features.step_source import video_digest
 from pipelines.labs.labelling.review import find_review
 from pipelines.labs.observations.caveats import count_checked_elsewhere, list_detected
+from pipelines.labs.observations.dataset_columns import ask_for_dataset_units
+from pipelines.labs.observations.independence import GROUP
 from pipelines.labs.observations.reading import read_observations
 from pipelines.labs.observations.scored_recording import ScoredRecording
+from pipelines.labs.observations.variables import list_cells
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.studies.event_labels import EventTable, read_editable, read_rows
 from pipelines.labs.studies.search_tables import SearchTable
@@ -75,11 +78,23 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
             f"{command_line(['motion', 'label', events])}"
         )
         raise ConfigError("\n".join([problem, *lines]))
+    _ask_for_units(added, dataset, options.root)
     if added or earlier:
         lines += _write(out, added, [*continued])
     for table, spans_by_video in overlaps.replaced.items():
         _trim_copy(table, Path(options.root), spans_by_video)
     return lines
+
+
+def _ask_for_units(added: Iterable[ScoredRecording], dataset: AnnotatedDataset, root: str) -> None:
+    """Ask which unit, such as an animal, a new video shows, so that it gets that unit's fold."""
+    paths = {locate(Path(root, recording.path)): recording.path for recording in dataset.recordings}
+    cells = []
+    for recording in added:
+        video = locate(Path(recording.video))
+        named = recording._replace(video=paths.get(video, str(video)))
+        cells += [(named.video, GROUP, named.group), *list_cells([named])]
+    ask_for_dataset_units(dataset, root, new_cells=cells)
 
 
 def _check_same_review(
@@ -148,13 +163,8 @@ class _Overlaps:
                 f"{recording.video}. To use this review instead, remove them there, and "
                 "repeat this command"
             )
-        groups = sorted({part.group for part in rivals} - {""})
-        if to_add and groups and not recording.group:
-            self.lines.append(
-                f"This review lacks the group {listed(groups)}, which another gave to "
-                f"{recording.video}. To keep it, add the column `group`, and repeat this command"
-            )
-        return recording.clipped(to_add, BY_PERSON)
+        group = recording.group or max((part.group for part in rivals), default="")
+        return recording._replace(group=group).clipped(to_add, BY_PERSON)
 
     def _choose(self, marked: TimeByClass, copies: Sequence[Observation]) -> TimeByClass:
         times, videos = {self._out: marked}, {part.file: part.video for part in copies}

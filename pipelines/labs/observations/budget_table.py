@@ -2,6 +2,8 @@
 
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
 from types import MappingProxyType
 from typing import NamedTuple
 
@@ -15,10 +17,11 @@ from pipelines.labs.observations.caveats import (
 )
 from pipelines.labs.observations.independence import (
     BORIS_OBSERVATION,
+    Cell,
     Units,
+    ask_for_units,
     check_column,
     count_units,
-    find_units,
     list_columns,
 )
 from pipelines.labs.observations.scored_recording import ScoredRecording
@@ -31,6 +34,7 @@ from pipelines.labs.observations.variables import (
     list_cells,
     name_observations,
 )
+from pipelines.labs.studies.study_file import OpenQuestionsError
 
 REVIEWED = "reviewed"
 MAX_VALIDATION_LINES = 3  # in the terminal
@@ -45,6 +49,7 @@ class StudyBudget(NamedTuple):
     table: VariableTable | None = None
     independent: str = ""  # The column of the independent units, if the user chose one.
     trial: str = ""  # The column by which videos were joined into trials.
+    study: Path = Path()  # A path of the study whose answers apply.
 
     @property
     def colours(self) -> dict[str, str]:
@@ -57,12 +62,21 @@ class StudyBudget(NamedTuple):
     def with_variables(self, table: VariableTable | None, independent: str) -> StudyBudget:
         columns = list_columns(list_cells(self.recordings, table))
         check_column(independent, columns, subject_title=table.subject_variable if table else "")
-        variables = collect_variables(self.recordings, table)
-        return self._replace(variables=variables, table=table, independent=independent)
+        budget, answered = self._replace(table=table, independent=independent), list[Cell]()
+        with suppress(OpenQuestionsError):
+            answered += budget.find_units().added_cells
+        return budget._replace(variables=collect_variables(self.recordings, table, answered))
 
     def find_units(self) -> Units:
         videos = [recording.video for recording in self.recordings]
-        return find_units(videos, list_cells(self.recordings, self.table), self.independent)
+        cells = list_cells(self.recordings, self.table)
+        return ask_for_units(videos, cells, self.study, self.independent)
+
+    def describe_units(self) -> str:
+        """Name the independent units; return "" if they are unclear. Only plots need them."""
+        with suppress(OpenQuestionsError):
+            return self.find_units().describe()
+        return ""
 
     def describe_trials(self) -> str:
         if not self.trial:

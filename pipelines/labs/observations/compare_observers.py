@@ -35,9 +35,9 @@ from pipelines.labs.observations.independence import (
     SUBJECT,
     Cell,
     Units,
+    ask_for_units,
     check_column,
     count_subject_units,
-    find_units,
     list_columns,
 )
 from pipelines.labs.observations.reading import report_duration
@@ -241,7 +241,7 @@ def read_pairs(
                 "\n".join([f"{files} can't be compared", *skipped_notes(skipped)[:3]])
             )
         scored = [*_score_sides(joined_chapters(recordings), assumptions)]
-    units = _find_units(scored, variables, independent)
+    units = _find_units(scored, variables, independent, first.path)
     scored, notes = _keep_reviewed(scored)
     pairs, left_out = _pairs(scored)
     _warn_of_left_out(pairs, left_out)
@@ -368,7 +368,7 @@ def _score_sides(
 
 
 def _find_units(
-    recordings: Sequence[_ScoredSides], variables: EventFile | None, independent: str
+    recordings: Sequence[_ScoredSides], variables: EventFile | None, independent: str, study: Path
 ) -> Units:
     videos = [recording.name for recording in recordings]
     table = VariableTable(variables, videos) if variables else None
@@ -379,11 +379,7 @@ def _find_units(
     cells = _join_sides(first, second)
     subject_title = table.subject_variable if table else ""
     check_column(independent, list_columns(cells), subject_title=subject_title)
-    for variable in table.list_levels() if table else ():
-        given = {video for video, column, _ in cells if column == variable}
-        if given and (lacking := sorted({*videos} - given)):
-            log.warning(f"No value of {variable} for {listed(lacking, 5)}")
-    return find_units(videos, cells, independent)
+    return ask_for_units(videos, cells, study, independent)
 
 
 def _join_sides(first: list[Cell], second: list[Cell]) -> list[Cell]:

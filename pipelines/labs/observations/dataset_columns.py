@@ -1,22 +1,23 @@
 """Group training recordings into folds and independent units, by a column of the annotations."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from pipelines.io.errors import ConfigError, listed
+from pipelines.io.errors import ConfigError
 from pipelines.labs.datasets.recordings import AnnotatedDataset, Recording
+from pipelines.labs.features.step_source import video_digest
 from pipelines.labs.observations.independence import (
     BORIS_OBSERVATION,
     GROUP,
     SUBJECT,
-    VIDEO,
     Cell,
     Units,
+    ask_for_units,
     check_column,
     find_units,
-    is_placeholder,
     list_columns,
     list_observation_cells,
 )
@@ -27,7 +28,7 @@ class Folds(NamedTuple):
 
     recordings: list[Recording]
     column: str  # The grouping column; "" for the annotations' own groups, or one per video.
-    warnings: list[str]
+    units: Units
 
 
 def list_extra_cells(dataset: AnnotatedDataset) -> Iterator[Cell]:
@@ -61,51 +62,60 @@ def check_dataset_column(independent: str, dataset: AnnotatedDataset, setting: s
     check_column(independent, list_columns(list_all_cells(dataset)), setting)
 
 
-def group_by_column(column: str, dataset: AnnotatedDataset, setting: str) -> Folds:
+def ask_for_dataset_units(
+    dataset: AnnotatedDataset, root: str, column: str = "", new_cells: Sequence[Cell] = ()
+) -> Units:
+    """Return the units of the annotated recordings, and of the videos that `new_cells` add."""
+    paths = {recording.path for recording in dataset.recordings if recording.has_annotations}
+    paths.update(video for video, _, _ in new_cells)
+    cells = [*list_all_cells(dataset), *dataset.answer_cells, *new_cells]
+    return ask_for_units(paths, cells, Path(root), column, root)
+
+
+def group_by_column(column: str, dataset: AnnotatedDataset, root: str, setting: str) -> Folds:
     """Put the training recordings into one group if they share a value."""
     check_dataset_column(column, dataset, setting)
     recordings = [recording for recording in dataset.recordings if recording.has_annotations]
-    cells = [*list_all_cells(dataset), *dataset.answer_cells]
-    units = find_units((recording.path for recording in recordings), cells, column)
+    units = ask_for_dataset_units(dataset, root, column)
     if not _are_testable(recordings, units):
         raise ConfigError(
             f"{setting}: expected events in two or more sets of recordings that share no {column}, "
             "found one. Annotate others, or choose another column, such as one that names only the "
             "focal animal"
         )
-    return Folds(_in_groups(recordings, units), column, _describe_gaps(column, cells, units))
+    return Folds(_in_groups(recordings, _join_units(recordings, root, units)), column, units)
 
 
-def group_by_units(dataset: AnnotatedDataset, independent: str) -> Folds:
-    """Merge the recordings' groups so that no independent unit or BORIS observation is divided.
+def group_by_units(dataset: AnnotatedDataset, root: str, independent: str = "") -> Folds:
+    """Group the recordings so that no independent unit or BORIS observation is divided.
 
-    A column that would leave events in only one group is not used, as with cages called left and
-    right in every video.
+    If that would leave events in only one group, the recordings keep their groups.
     """
     recordings = [recording for recording in dataset.recordings if recording.has_annotations]
-    paths, cells = [recording.path for recording in recordings], list_all_cells(dataset)
+    paths = [recording.path for recording in recordings]
+    units = ask_for_dataset_units(dataset, root, independent)
+    sessions = [cell for cell in list_extra_cells(dataset) if cell[1] == BORIS_OBSERVATION]
+    merged = _join_units(recordings, root, units, sessions)
+    groups = find_units(paths, [(one.path, GROUP, one.group) for one in recordings], GROUP)
+    if merged.by_video == groups.by_video or not _are_testable(recordings, merged):
+        return Folds(recordings, "", units)
     has_groups = any(recording.group != recording.path for recording in recordings)
-    # Unless the user chooses a column, group by subject: a variable called Group may be a
-    # treatment.
-    column = independent or find_units(paths, cells, "", VIDEO).column
-    cells += dataset.answer_cells
-    folds = Folds(recordings, "", [])
-    for name in (column, BORIS_OBSERVATION):
-        units = find_units(paths, cells, name)
-        links = [(path, GROUP, f"unit {unit}") for path, unit in units.by_video.items()]
-        links += [(one.path, GROUP, f"group {one.group}") for one in folds.recordings]
-        merged = find_units(paths, links, GROUP)
-        is_coarser = merged.number < len({one.group for one in folds.recordings})
-        # A column with at most two values, such as male and female, names categories, not animals.
-        # The user's groups then stay as they are.
-        named = {path for path, key, value in cells if key == name and not is_placeholder(value)}
-        num_named = len({unit for path, unit in units.by_video.items() if path in named})
-        is_category = has_groups and name == column and not independent and num_named <= 2
-        if is_coarser and not is_category and _are_testable(recordings, merged):
-            warnings = [*folds.warnings, *_describe_gaps(name, cells, units)]
-            deciding = "" if has_groups else folds.column or units.column
-            folds = Folds(_in_groups(recordings, merged), deciding, warnings)
-    return folds
+    column = BORIS_OBSERVATION if sessions and units.number == len(paths) else units.column
+    return Folds(_in_groups(recordings, merged), "" if has_groups else column, units)
+
+
+def _join_units(
+    recordings: Sequence[Recording], root: str, units: Units, sessions: Iterable[Cell] = ()
+) -> Units:
+    """Join the units that share a session or a copy of a video, as long as some can be tested."""
+    paths = [*units.by_video]
+    copies = [(path, "copy", video_digest(Path(root, path))) for path in paths]
+    for cells in (sessions, copies):
+        links = [(path, GROUP, f"{column} {value}") for path, column, value in cells]
+        links += [(path, GROUP, f"unit {unit}") for path, unit in units.by_video.items()]
+        if _are_testable(recordings, joined := find_units(paths, links, GROUP)):
+            units = joined
+    return units
 
 
 def _are_testable(recordings: Iterable[Recording], units: Units) -> bool:
@@ -114,24 +124,6 @@ def _are_testable(recordings: Iterable[Recording], units: Units) -> bool:
 
 def _in_groups(recordings: Iterable[Recording], units: Units) -> list[Recording]:
     return [replace(one, group=units.by_video[one.path]) for one in recordings]
-
-
-def _describe_gaps(column: str, cells: Iterable[Cell], units: Units) -> list[str]:
-    """Return warnings about a column's missing and doubtful values."""
-    warnings = [*filter(None, [units.describe_assumption()])]
-    with_value = {
-        video
-        for video, name, value in cells
-        if name.casefold() == column.casefold() and not is_placeholder(value)
-    }
-    lacking = sorted(units.by_video.keys() - with_value)
-    if lacking and column.casefold() not in (VIDEO, BORIS_OBSERVATION):
-        warnings.append(
-            f"No value of {column} for {listed(lacking, 5)}, so each is a group of its own. If it "
-            "belongs with other recordings, the scores are optimistic: give the value in its "
-            f"annotations, or in a column {column} of its answers"
-        )
-    return warnings
 
 
 def _list_subjects(recording: Recording) -> set[str]:

@@ -33,7 +33,7 @@ MIN_SECONDS = 0.5
 
 def list_videos(root: Path, options: CsvOptions) -> Listing:
     dataset = csv_adapter.annotated(options)
-    recordings = tuple(group_by_units(dataset, "").recordings if dataset.recordings else ())
+    recordings = tuple(group_by_units(dataset, str(root)).recordings if dataset.recordings else ())
     recordings += tuple(one for one in dataset.recordings if _is_only_named(one, dataset))
     states = tuple(file_key(root / one.path) for one in recordings)
     return _list_events(root, options, recordings, states)

@@ -4,15 +4,19 @@ Recordings that share a value of one column are one unit. The units are decided 
 recordings. A behaviour or a treatment then counts the units of its own recordings.
 """
 
+import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from itertools import chain
+from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.errors import ConfigError, listed, option
-from pipelines.labs.annotations.annotation_table import one_spelling
+from pipelines.labs.annotations.annotation_table import class_key
+from pipelines.labs.annotations.columns import title
 from pipelines.labs.annotations.observation import Observation
 from pipelines.labs.annotations.variable_columns import is_missing_value
+from pipelines.labs.studies.study_file import MIN_UNITS, OpenQuestionsError, Question, StudyFile
 
 VIDEO, SUBJECT, GROUP = "video", "subject", "group"
 BORIS_OBSERVATION = "boris_observation"  # The column with each video's BORIS observation.
@@ -24,10 +28,7 @@ class Units(NamedTuple):
     kind: str  # "recording", "animal", "group", or a variable's name.
     by_video: Mapping[str, str]  # Each video's unit, which is named after its first video.
     column: str = VIDEO
-    # If `column` was guessed: the number of units that each other candidate column would give.
-    alternatives: Mapping[str, int] = {}
-    placeholders: tuple[str, ...] = ()  # Texts in `column` that were read as missing, such as NA.
-    lookalikes: tuple[str, ...] = ()  # Pairs of values that differ only in case or spaces.
+    added_cells: tuple[Cell, ...] = ()  # Values of `column` that are not in the annotations.
 
     @property
     def number(self) -> int:
@@ -36,26 +37,79 @@ class Units(NamedTuple):
     def describe(self) -> str:
         return f"The independent unit was the {self.kind} (n = {self.number})."
 
-    def describe_assumption(self) -> str:
-        """Describe the assumptions behind the number of units; return "" if there are none."""
-        notes = []
-        if self.alternatives:
-            others = ", ".join(f"{name} gives {n}" for name, n in self.alternatives.items())
-            notes.append(
-                f"Assumed {count_units(self.number, 'independent unit')}, by {self.column}; "
-                f"{others}. Choose the unit, never a treatment, with {option('independent')}."
-            )
-        if self.placeholders:
-            notes.append(
-                f"{listed(self.placeholders)} in {self.column} is read as a missing value, and "
-                "joins no recordings. If it is a name, choose another."
-            )
-        if self.lookalikes:
-            notes.append(
-                f"In {self.column}, {listed(self.lookalikes, 3)} count as different units. If they "
-                "are the same, spell them alike."
-            )
-        return " ".join(notes)
+
+def ask_for_units(
+    videos: Collection[str], cells: Iterable[Cell], study: Path, column: str = "", root: str = ""
+) -> Units:
+    """Return the units of `column`, or else of the study's stored or only plausible column.
+
+    `study` is any of the study's paths, and `videos` are relative to `root`.
+
+    Raises:
+        OpenQuestionsError: If the column is unclear, or a video has no value in it.
+    """
+    cells, answers = [cell for cell in cells if cell[0] in videos], StudyFile(study)
+    columns = _index_columns(cells)
+    column = column or _ask_for_column(videos, columns, answers)
+    column = next((name for name in columns if name.casefold() == column.casefold()), column)
+    named = [c for c in cells if c[1].casefold() == column.casefold() and not is_placeholder(c[2])]
+    lacking = sorted({*videos} - {video for video, _, _ in named})
+    by_name, added = read_from_names(lacking, named), []
+    text = (
+        f"Which {column} does each of these videos have? Videos that share it count as one sample, "
+        "and share a fold. If none belong together, answer `independent: video` instead"
+    )
+    for video in lacking if column not in (VIDEO, BORIS_OBSERVATION) else ():
+        question = Question("units", f"{column} of {answers.name(Path(root, video))}", text)
+        answer = answers.ask(question, is_needed=video not in by_name)
+        added.append((video, column, answer or by_name.get(video, "")))
+    answers.check_answered()
+    return find_units(videos, [*cells, *added], column)._replace(added_cells=tuple(added))
+
+
+def _ask_for_column(
+    videos: Collection[str], columns: Mapping[str, Column], answers: StudyFile
+) -> str:
+    if (stored := answers.get("independent")) and not stored.startswith("<"):
+        return stored
+    readings = dict[object, str]()  # A column for each way to group the videos.
+    for name in sorted(columns, key=lambda name: (name != GROUP, name != SUBJECT)):
+        by_video = _join(columns[name])
+        is_finest = by_video == {video: video for video in videos}
+        # Subjects that link all videos are roles or positions, such as intruder or left.
+        is_animal = title(name).role == "subject" and _count_components(columns[name]) > 1
+        if (name == GROUP or is_animal) and not is_finest:
+            readings.setdefault(frozenset(by_video.items()), name)
+    candidates = [*readings.values()]
+    if not candidates:
+        return BORIS_OBSERVATION if BORIS_OBSERVATION in columns else VIDEO
+    if len(candidates) == 1 and _count_components(columns[candidates[0]]) >= MIN_UNITS:
+        return candidates[0]
+    counts = ", ".join(f"{name} gives {_count_components(columns[name])}" for name in candidates)
+    text = (
+        "Which column names the independent units, such as animals or litters, but never "
+        f"treatments? {counts}, and video gives {len(videos)}"
+    )
+    choices = (*dict.fromkeys([*candidates, VIDEO, *columns]),)
+    raise OpenQuestionsError(answers.path, [Question("independent", "", text, choices)])
+
+
+def read_from_names(videos: Iterable[str], cells: Collection[Cell]) -> dict[str, str]:
+    """Return the videos' values, if each video in a column's `cells` is named after its value.
+
+    >>> cells = [("top_1.mp4", "camera", "Top"), ("top_2.mp4", "camera", "Top")]
+    >>> read_from_names(["top_3.mp4", "side_1.mp4"], cells)
+    {'top_3.mp4': 'Top'}
+    """
+
+    def prefix(video: str) -> str:
+        return class_key(re.split("[-_ ]", Path(video).stem)[0])
+
+    values = {class_key(value): value for _, _, value in cells}
+    is_repeated = len(values) < len({video for video, _, _ in cells})
+    if not is_repeated or any(prefix(video) != class_key(value) for video, _, value in cells):
+        return {}
+    return {video: values[prefix(video)] for video in videos if prefix(video) in values}
 
 
 def find_units(
@@ -66,7 +120,7 @@ def find_units(
     The column is `independent` (case-insensitive). If `independent` is empty, the column is
     `default` if `default` has values, and otherwise the subject or the video.
 
-    >>> cells = [("a", "subject", "m1"), ("b", "subject", "m1"), ("c", "subject", "m2")]
+    >>> cells = [("a", "subject", "m1"), ("b", "subject", "M1"), ("c", "subject", "m2")]
     >>> find_units("abc", cells)[:3]
     ('animal', {'a': 'a', 'b': 'a', 'c': 'c'}, 'subject')
     >>> find_units("abc", cells, "video").number
@@ -74,19 +128,17 @@ def find_units(
     """
     videos = {*videos}
     columns = _index_columns(cell for cell in cells if cell[0] in videos)
-    by_column = {name: _make_units(videos, name, column) for name, column in columns.items()}
     spellings = {name.casefold(): name for name in columns}
-    if independent:
-        return by_column[spellings.get(independent.casefold(), VIDEO)]
-    units = by_column[_choose_default(columns, spellings.get(default.casefold(), VIDEO))]
-    alternatives = {
-        name: other.number
-        for name, other in by_column.items()
-        if other.number != units.number
-        # A variable with two values, such as the treatment or the sex, is a factor.
-        if other.number != 2 or name in (VIDEO, SUBJECT, GROUP, BORIS_OBSERVATION)
-    }
-    return units._replace(alternatives=alternatives)
+    has_subjects = not independent and _count_components(columns.get(SUBJECT, {})) > 1
+    name = spellings.get((independent or default).casefold(), SUBJECT if has_subjects else VIDEO)
+    column = columns[name]
+    units = Units(name, {video: video for video in sorted(videos)} | _join(column), name)
+    if units.number == len(videos):
+        return units._replace(kind="recording")
+    if name == SUBJECT:
+        are_alone = _count_components(column) == len(column)
+        return units._replace(kind="animal" if are_alone else "group")
+    return units
 
 
 def list_observation_cells(video: str, observations: Iterable[Observation]) -> list[Cell]:
@@ -131,35 +183,10 @@ def _index_columns(cells: Iterable[Cell]) -> dict[str, Column]:
     spellings = {name: name for name in (VIDEO, SUBJECT, GROUP)}
     columns = defaultdict[str, dict[str, set[str]]](dict)
     for video, name, value in sorted(cells):
-        if value:
+        if not is_placeholder(value):
             column = columns[spellings.setdefault(name.casefold(), name)]
-            column.setdefault(value, set()).add(video)
+            column.setdefault(class_key(value), set()).add(video)
     return {**columns, VIDEO: {}}
-
-
-def _choose_default(columns: Mapping[str, Column], preferred: str) -> str:
-    if _count_components(columns[preferred]):
-        return preferred
-    if _count_components(columns.get(SUBJECT, {})) > 1:
-        return SUBJECT
-    return VIDEO
-
-
-def _make_units(videos: Collection[str], name: str, column: Column) -> Units:
-    by_video = {video: video for video in sorted(videos)} | _join(column)
-    placeholders = tuple(sorted(filter(is_placeholder, column)))
-    lookalikes = tuple(
-        f"{value} and {usual}"
-        for value, usual in one_spelling(sorted(column.keys() - placeholders)).items()
-        if by_video[min(column[value])] != by_video[min(column[usual])]
-    )
-    units = Units(name, by_video, name, placeholders=placeholders, lookalikes=lookalikes)
-    if units.number == len(videos):
-        return units._replace(kind="recording")
-    if name == SUBJECT:
-        are_alone = _count_components(column) == len(column) - len(placeholders)
-        return units._replace(kind="animal" if are_alone else "group")
-    return units
 
 
 def is_placeholder(value: str) -> bool:
@@ -173,10 +200,9 @@ def _count_components(column: Column) -> int:
 
 def _join(column: Column) -> dict[str, str]:
     """Link the videos that share a value; map each to the first of its connected component."""
-    links = [videos for value, videos in column.items() if not is_placeholder(value)]
     # Not SciPy's DisjointSet: importing it would slow `motion find` and `budget` by a second.
-    components = {video: frozenset([video]) for video in chain(*links)}
-    for linked in links:
+    components = {video: frozenset([video]) for video in chain(*column.values())}
+    for linked in column.values():
         merged = frozenset(chain(*{components[video] for video in linked}))
         components.update(dict.fromkeys(merged, merged))
     units = sorted(map(sorted, {*components.values()}))

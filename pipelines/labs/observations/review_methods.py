@@ -30,8 +30,7 @@ def describe_methods(budget: StudyBudget) -> str:
     sentences = [
         f"Behaviours were detected with {NAME} in {len(detected)} "
         f"recording{'s' if len(detected) > 1 else ''} ({total / 60:.1f} minutes).",
-        *filter(None, [budget.describe_trials()]),
-        budget.find_units().describe(),
+        *filter(None, [budget.describe_trials(), budget.describe_units()]),
         f"The statistics were computed with its version {__version__}.",
         *_describe_models(observations),
         f"A person reviewed {reviewed / 60:.1f} minutes ({percent:.0f} %) for false positives and "

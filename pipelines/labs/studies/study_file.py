@@ -30,6 +30,8 @@ KEYS = (
     "independent",
     "units",
 )
+# A column with fewer values may hold treatments or species, rather than independent units.
+MIN_UNITS = 5
 _HEADER = "# Your answers about this study's files. Delete one to be asked again.\n"
 Answers = dict[tuple[str, str], str]  # by key and item
 

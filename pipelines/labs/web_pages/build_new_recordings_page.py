@@ -137,7 +137,7 @@ def _report(
         "methods": describe_methods(budget),
         "criterion": budget.criterion.describe(),
         "trials": budget.describe_trials(),
-        "units": budget.find_units(),
+        "units": budget.describe_units(),
         "plots": {variable: plot_each_behaviour(budget, variable) for variable in plotted},
         "num_events": sum(len(recording.events) for recording in recordings) - num_continued,
         "num_recordings": len(recordings),

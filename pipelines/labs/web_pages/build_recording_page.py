@@ -76,7 +76,7 @@ def main(args: BuildRecordingPage) -> None:
     shown = by_name[:: -(-len(tested) // MAX_RECORDINGS)]
     paths = SharedPaths(recording.path for recording in tested)
     units = units_of(tested, args.cells, args.independent, args.folds)
-    on_units = [*filter(None, [units.describe_assumption(), describe_leakage(tested, units)])]
+    on_units = [*filter(None, [describe_leakage(tested, units)])]
     agreement = metrics.agreement(tallies := tallies_of(tested, units))
     validation = read_validation(args.tested)
     track_use = read_track_use(args.tested)

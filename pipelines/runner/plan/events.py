@@ -25,6 +25,7 @@ from pipelines.labs.features.track_review import review_training_tracks
 from pipelines.labs.inference.paths import video_paths
 from pipelines.labs.observations.dataset_columns import (
     Folds,
+    ask_for_dataset_units,
     check_dataset_column,
     group_by_column,
     group_by_units,
@@ -33,6 +34,7 @@ from pipelines.labs.observations.dataset_columns import (
 )
 from pipelines.labs.observations.independence import SUBJECT
 from pipelines.labs.studies.marked_time import SLACK_SECONDS
+from pipelines.labs.studies.study_file import StudyFile
 from pipelines.labs.tracks.track_files import files_of
 from pipelines.labs.tracks.track_reading import FOLDER_BOXES
 from pipelines.runner.plan.classifiers import (
@@ -68,19 +70,21 @@ def has_recordings(plan: Plan, target: str) -> bool:
     return bool(plan.datasets.recordings(plan.dataset(target)))
 
 
-def unit_settings(plan: Plan, target: str, has_alternatives: bool) -> Section:
+def unit_settings(plan: Plan, target: str) -> Section:
     """Return the settings that group recordings into independent units for confidence intervals."""
-    dataset = plan.datasets.annotated(plan.dataset(target))
+    name, folds = plan.dataset(target), _folds(plan, target)
+    dataset, root, units = plan.datasets.annotated(name), plan.root(name), folds.units
     independent = plan.settings.targets[target]["independent"]
-    folds = _folds(plan, target).column
-    deciding = {independent.casefold()} if independent else {folds.casefold(), SUBJECT}
-    study_cells = list_all_cells(dataset) if folds else list_extra_cells(dataset)
+    if independent := independent or StudyFile(Path(root)).get("independent"):
+        units = ask_for_dataset_units(dataset, root, independent)
+    deciding = {independent.casefold()} if independent else {folds.column.casefold(), SUBJECT}
+    study_cells = list_all_cells(dataset) if folds.column else list_extra_cells(dataset)
     cells = [
         [video, column, value]
-        for video, column, value in sorted({*study_cells})
-        if has_alternatives or column.casefold() in deciding
+        for video, column, value in sorted({*study_cells, *units.added_cells})
+        if column.casefold() in deciding
     ]
-    settings = {"independent": independent, "folds": folds, "cells": cells}
+    settings = {"independent": independent, "folds": folds.column, "cells": cells}
     return {key: value for key, value in settings.items() if value}
 
 
@@ -328,12 +332,9 @@ def _folds(plan: Plan, target: str) -> Folds:
     study, values = plan.datasets.annotated(dataset), plan.settings.targets[target]
     check_dataset_column(values["independent"], study, f"targets.{target}.independent")
     if values["folds"]:
-        folds = group_by_column(values["folds"], study, f"targets.{target}.folds")
-    else:
-        folds = group_by_units(study, values["independent"])
-    for warning in folds.warnings if plan.datasets.is_main_process else ():
-        log.warning("%s", warning)
-    return folds
+        setting = f"targets.{target}.folds"
+        return group_by_column(values["folds"], study, plan.root(dataset), setting)
+    return group_by_units(study, plan.root(dataset), values["independent"])
 
 
 def _with_own_boxes(

@@ -59,7 +59,7 @@ def export_fast_model(plan: Plan, target: str) -> Stage:
 
 def _export_detector(plan: Plan, target: str, folder: str, model: str) -> Stage:
     files = {"finder": f"{folder}/model.safetensors", "tested": f"{folder}/tested.parquet"}
-    settings = files | {"model": model} | unit_settings(plan, target, has_alternatives=False)
+    settings = files | {"model": model} | unit_settings(plan, target)
     return Stage(settings, command="export_finder", files=[*files.values()])
 
 

@@ -44,7 +44,7 @@ def build_page(plan: Plan, target: str) -> Stage:
         # Requesting the report also exports the model.
         files = [tested, f"results/{target}_model/config.json"]
         settings: Section = {"tested": tested, "target": target, "root": root}
-        settings |= unit_settings(plan, target, has_alternatives=True)
+        settings |= unit_settings(plan, target)
         if missing := plan.datasets.annotated(plan.dataset(target)).missing:
             settings["missing"] = [*missing]
         if has_network(plan, target):

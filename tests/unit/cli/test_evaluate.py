@@ -86,6 +86,7 @@ def test_labels_are_those_of_a_training_and_nothing_is_written(add, folder, tabl
             "file,class,mouse\nloose.avi,kick,a\ngone.avi,kick,a\nkick/day0/1.avi,punch,a\n"
             "kick/day1/1.avi,punch,b\npunch/day1/1.avi,kick,b\n"
         )
+        Path("clips/study.yaml").write_text("independent: mouse")
     before = files()
 
     scored = evaluate(folder, "clips").predictions[["video", "label", "group"]]

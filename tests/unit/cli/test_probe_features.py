@@ -146,6 +146,7 @@ def test_videos_that_cannot_be_searched_need_new_clips(make_video, monkeypatch, 
 def test_a_subject_that_the_pretraining_saw_is_not_tested():
     rows = [f"{name},{name[0]},{name[2:6]},m{max(1, int(name[5]))}" for name in CLIPS]
     Path("clips/annotations.csv").write_text("\n".join(["video,label,group,subject", *rows]))
+    Path("clips/study.yaml").write_text("independent: subject")
     pretrain_on(Path("clips", CLIPS[0]))
 
     assert scored_groups(evaluate("net", "clips")) == {"day2", "day3"}

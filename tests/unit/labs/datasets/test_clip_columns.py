@@ -3,7 +3,7 @@
 import pytest
 
 from pipelines.io.csv_rows import read_table
-from pipelines.io.errors import DatasetError
+from pipelines.io.errors import DatasetError, PipelineError
 from pipelines.labs.datasets.random_splits import update_annotations
 
 STANZA = {"adapter": "csv", "root": "clips"}
@@ -89,7 +89,7 @@ def test_folds_are_tested_one_by_one(draw):
     ],
 )
 def test_a_column_that_may_matter_is_asked_about_until_it_is_a_note(draw, header, cells):
-    with pytest.raises(DatasetError, match=header.partition(",")[0]):
+    with pytest.raises(PipelineError, match=header.partition(",")[0]):
         draw(header, cells)
     draw(",".join(f"note {name}" for name in header.split(",")), cells)
 

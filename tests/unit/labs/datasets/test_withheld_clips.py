@@ -11,6 +11,7 @@ from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets import withheld_clips
 from pipelines.labs.datasets.class_folders import INDEPENDENT
 from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.labs.studies.study_file import OpenQuestionsError
 from pipelines.labs.web_pages.findings import scope
 from pipelines.runner.datasets.catalog import list_videos
 from pipelines.video.datasets.manifest import EXCLUDED, WITHHELD
@@ -168,7 +169,7 @@ def test_classes_that_are_not_selected_withhold_nothing():
 
 
 def test_generated_splits_keep_the_recordings_of_a_subject_together():
-    lines = [f"{n}.avi,{'ab'[n % 2]},day{n // 2},m{n // 6}" for n in range(24)]
+    lines = [f"{n}.avi,{'ab'[n % 2]},day{n // 2},m{n // 4}" for n in range(24)]
     write_table("video,label,group,mouse", *lines)
     assert not withheld()
 
@@ -178,22 +179,6 @@ def test_generated_splits_keep_the_recordings_of_a_subject_together():
         Path(f"clips/new{number}.avi").touch()
     assert not withheld()
     assert all("test" in video.roles.values() for video in listing().videos)
-
-
-@pytest.mark.parametrize(
-    ("names", "expected"),
-    [
-        (["left", "right"] * 3, set()),
-        (["left", "right", "left", "right", "left", "left"], set()),
-        (["m1", "stimulus", "m1", "stimulus", "m2", "stimulus"], {"2.avi"}),
-    ],
-)
-def test_a_name_in_every_recording_is_no_subject(names, expected):
-    roles = ["test"] * 2 + ["train"] * 4
-    lines = [f"{n}.avi,a,day{n // 2},{name},{roles[n]}" for n, name in enumerate(names)]
-    write_table("video,label,group,subject,split1", *lines)
-
-    assert withheld() == expected
 
 
 def write_columns(**columns):
@@ -206,90 +191,59 @@ def named(prefix, size, offset=0, period=24):
     return lambda number: f"{prefix}{(number + offset) // size % period}"
 
 
-def dates(size, period=24):
-    return named("2024-01-1", size, period=period)
+def answer_if_asked(column):
+    if column:
+        with pytest.raises(OpenQuestionsError, match=column):
+            listing()
+        Path("clips/study.yaml").write_text(f"independent: {column}")
 
 
 @pytest.mark.parametrize(
-    ("columns", "expected"),
+    ("columns", "column", "expected"),
     [
-        ({"group": named("m", 2), "session": named("", 2, period=3)}, []),
-        ({"group": named("m", 2), "id": named("", 2, period=3)}, []),
-        ({"group": named("day", 1), "animal": named("species", 1, period=2)}, []),
-        ({"group": named("day", 1), "mouse": lambda n: f"m{n % 2}_{n // 6}"}, [12, 13, 14, 15]),
-        ({"source_video": named("day", 4), "subject": named("cage", 2, period=2)}, []),
-        ({"source_video": named("day", 6), "mouse": named("m", 2)}, [12, 13, 14, 15]),
-        ({"session": named("day", 2, period=4), "mouse": named("m", 8)}, []),
-        ({"group": named("day", 4), "mouse": named("m", 4, offset=2)}, [14, 15]),
-        ({"source_video": named("side", 1, period=2), "participant": named("p", 4)}, []),
-        ({"session": named("cohort", 12), "mouse": named("m", 4)}, []),
-        ({"group": named("cage", 4), "mouse": lambda n: f"{n % (4 if n // 4 % 2 else 3) + 1}"}, []),
-        ({"group": named("m", 4), "subject": named("m", 4), "animal": named("kind", 12)}, []),
-        ({"subject": named("m", 4), "animal": named("kind", 12)}, []),
-        ({"subject": named("m", 4), "animal": named("kind", 4, period=3)}, []),
-        ({"animal": lambda n: ("Fox", "Bear", "Max")[n // 9]}, range(9, 16)),
-        ({"recording": dates(6), "mouse": named("m", 2)}, [12, 13, 14, 15]),
-        ({"recording": dates(1, period=4), "mouse": named("m", 4)}, []),
-        ({"dog": named("d", 2), "participant": named("p", 6)}, [12, 13, 14, 15]),
-        (
-            {"rat": lambda n: f"r{n // 2}" * (n < 12), "mouse": lambda n: f"m{n // 3}" * (n >= 12)},
-            [15],
-        ),
-        (
-            {"mouse": lambda n: f"m{n // 3}" * (n < 12), "rat": lambda n: f"r{n // 6}" * (n >= 12)},
-            [12, 13, 14, 15],
-        ),
-        ({"recording": named("day", 6), "mouse": named("m", 2)}, [12, 13, 14, 15]),
-        ({"recording": named("", 2, period=2), "mouse": named("m", 4)}, []),
-        ({"group": named("m", 4), "recording": named("cohort", 12)}, []),
-        ({"mouse": lambda n: f"{'m' if n < 16 else 'M'}{n // 3}"}, [15]),
+        ({"group": named("m", 2), "id": named("", 2, period=3)}, "", []),
+        ({"session": named("day", 2), "mouse": named("m", 8)}, "", []),
+        ({"group": named("m", 6), "recording": named("r", 3)}, "", [12, 13, 14, 15]),
+        ({"mouse": lambda n: f"{'m' if n < 16 else 'M'}{n // 3}"}, "", [15]),
+        ({"group": named("m", 2), "session": named("", 2, period=3)}, "group", []),
+        ({"group": named("day", 1), "animal": named("species", 1, period=2)}, "group", []),
+        ({"group": named("day", 4), "mouse": named("m", 4, offset=2)}, "", [14, 15]),
+        ({"source_video": named("day", 4), "subject": named("c", 2, period=2)}, "source_video", []),
+        ({"source_video": named("day", 6), "mouse": named("m", 2)}, "", [12, 13, 14, 15]),
+        ({"subject": named("m", 4), "animal": named("kind", 12)}, "subject", []),
+        ({"animal": lambda n: ("Fox", "Bear", "Max")[n // 9]}, "", range(9, 16)),
     ],
 )
-def test_the_columns_that_count_in_a_given_split(columns, expected):
+def test_the_columns_that_count_in_a_given_split(columns, column, expected):
     write_columns(**columns, split1=lambda number: "train" if number < 16 else "test")
+    answer_if_asked(column)
 
     assert withheld() == {f"{number}.avi" for number in expected}
 
 
 @pytest.mark.parametrize(
-    "roles",
-    [{"split1": lambda n: "Train" if n < 16 else "val"}, {"fold": named("", 4, period=3)}],
-    ids=["split", "fold"],
-)
-def test_splits_by_recording_tell_that_two_names_are_cages(roles):
-    write_columns(source_video=named("day", 4), subject=named("cage", 2, period=2), **roles)
-
-    assert not withheld()
-
-
-@pytest.mark.parametrize("column", ["source_video", "recording"])
-def test_two_names_in_every_recording_may_be_cages_or_people(column):
-    write_columns(**{column: dates(4)}, subject=named("cage", 2, period=2))
-
-    with pytest.raises(DatasetError, match=column):
-        listing()
-
-
-@pytest.mark.parametrize(
-    ("columns", "group_size"),
+    ("columns", "column", "group_size"),
     [
-        ({"group": named("day", 1), "animal": named("species", 1, period=2)}, 1),
-        ({"group": named("day", 4), "mouse": named("m", 4, offset=2)}, 4),
-        ({"group": named("day", 2), "mouse": named("m", 6)}, 6),
-        ({"source_video": named("day", 6), "mouse": named("m", 2)}, 6),
-        ({"recording": named("", 2, period=2), "mouse": named("m", 4)}, 4),
-        ({"session": named("", 1, period=6), "mouse": named("m", 6)}, 6),
-        ({"dog": lambda n: ("Fox", "Bear", "Max")[n // 8]}, 8),
-        ({"recording": dates(6), "mouse": named("m", 2)}, 6),
+        ({"group": named("day", 2), "mouse": named("m", 4)}, "", 4),
+        ({"source_video": named("day", 4), "mouse": named("m", 2)}, "", 4),
+        ({"animal": named("species", 12)}, "scene", 1),
+        ({"animal": named("species", 1, period=2)}, "scene", 1),
+        ({"group": named("day", 1), "animal": named("species", 1, period=2)}, "group", 1),
+        ({"recording": named("take", 2, period=2), "mouse": named("m", 4)}, "mouse", 4),
+        ({"recording": named("day", 4), "subject": named("cage", 2, period=2)}, "recording", 4),
+        ({"recording": named("day", 2), "mouse": named("m", 3)}, "all", 6),
+        ({"dog": lambda n: ("Fox", "Bear", "Max")[n // 8]}, "dog", 8),
     ],
 )
-def test_generated_splits_test_every_clip_with_its_group(columns, group_size):
+def test_generated_splits_test_every_clip_with_its_group(columns, column, group_size):
     write_columns(**columns)
+    answer_if_asked(column)
 
     roles = {int(Path(video.path).stem): video.roles for video in listing().videos}
 
     folds = [[s for s, role in roles[n].items() if role == "test"] for n in range(24)]
     assert all(fold and fold == folds[n - n % group_size] for n, fold in enumerate(folds))
+    assert len({*map(tuple, folds)}) == min(5, 24 // group_size)
 
 
 @pytest.mark.slow

@@ -1,5 +1,6 @@
 """What cross-validation holds out, and what it takes for the truth."""
 
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -24,7 +25,7 @@ from pipelines.labs.observations.dataset_columns import (
 from pipelines.labs.observations.metrics import agreement
 from pipelines.settings.datasets import CsvOptions
 from tests.searches import motion, searched, write_search
-from tests.unit.labs.observations.test_independence import count_in_training
+from tests.unit.labs.observations.test_independence import answer_all
 from tests.unit.labs.observations.test_observed_time import observation, project
 from tests.unit.labs.observations.test_review_methods import add
 
@@ -73,9 +74,9 @@ def test_a_row_that_only_gives_a_group_is_not_evaluated():
 
 @pytest.mark.parametrize(("folds", "groups"), [("subject", "aabbcc"), ("group", "aaaacc")])
 def test_a_column_forms_the_folds_and_the_default_units(mice, folds, groups):
-    recordings, _, warnings = group_by_column(folds, annotated(mice), "folds")
+    recordings, *_ = group_by_column(folds, annotated(mice), mice.root, "folds")
 
-    assert ([one.group for one in recordings], warnings) == ([f"{g}1.mp4" for g in groups], [])
+    assert [one.group for one in recordings] == [f"{g}1.mp4" for g in groups]
     tested = [tested_recordings.Tested(r.path, 9, r.group, r.events, [], []) for r in recordings]
     cells = list_all_cells(annotated(mice))
     units = tested_recordings.units_of(tested, cells, folds=folds)
@@ -85,10 +86,16 @@ def test_a_column_forms_the_folds_and_the_default_units(mice, folds, groups):
 
 @pytest.mark.parametrize(
     ("independent", "column", "groups"),
-    [("", "subject", "aabbcc"), ("group", "group", "aaaacc"), ("video", "", ""), ("room", "", "")],
+    [
+        ("subject", "subject", "aabbcc"),
+        ("group", "group", "aaaacc"),
+        ("video", "", ""),
+        ("room", "", ""),
+    ],
 )
 def test_the_independent_units_are_the_default_folds(mice, independent, column, groups):
-    folds, recordings = group_by_units(annotated(mice), independent), annotated(mice).recordings
+    folds = group_by_units(annotated(mice), mice.root, independent)
+    recordings = annotated(mice).recordings
 
     assert folds.column == column
     expected = [f"{name}1.mp4" for name in groups] or [one.path for one in recordings[:-1]]
@@ -101,7 +108,6 @@ def test_the_independent_units_are_the_default_folds(mice, independent, column, 
         ("subject", ["a1,left", "a1,right", "a2,left", "a2,right", "b1,left"]),
         ("subject", ["a1,m1", "a1,stimulus", "a2,m2", "a2,stimulus"]),
         ("subject", ["a1,m1", "a2,m2"]),
-        ("subject,group", ["a1,m1,x", "a2,m1,y", "b1,m2,y", "b2,m2,z"]),
     ],
 )
 def test_folds_that_divide_no_unit_stay_as_they_are(mice, header, rows):
@@ -110,19 +116,48 @@ def test_folds_that_divide_no_unit_stay_as_they_are(mice, header, rows):
     Path("annotations.csv").write_text("\n".join([f"video,{header},start,end,label", *lines]))
     study = annotated(mice)
 
-    assert group_by_units(study, "") == ([one for one in study.recordings if one.events], "", [])
+    assert group_by_units(study, mice.root)[:2] == ([r for r in study.recordings if r.events], "")
 
 
-@pytest.mark.parametrize(("subjects", "num_groups"), [("aabc", 3), ("aabb", 4)])
-def test_groups_that_share_one_of_several_subjects_are_in_one_fold(mice, subjects, num_groups):
+def write_groups(**groups):
     Path("mice.boris").unlink()
-    names = zip(("a1", "a2", "b1", "b2"), subjects, strict=True)
-    lines = [f"{name}.mp4,{subject},day {name},0,2,groom" for name, subject in names]
-    Path("annotations.csv").write_text("\n".join(["video,subject,group,start,end,label", *lines]))
+    lines = [f"{name}.mp4,0,2,groom,{group}" for name, group in groups.items()]
+    Path("annotations.csv").write_text("\n".join(["video,start,end,label,group", *lines]))
 
-    groups = {one.group for one in group_by_units(annotated(mice), "").recordings}
 
-    assert len(groups) == num_groups
+def list_folds(options):
+    return [one.group for one in group_by_units(annotated(options), options.root).recordings]
+
+
+@pytest.mark.parametrize(("column", "num_folds"), [("video", 4), ("group", 2)])
+def test_a_group_that_may_hold_treatments_is_asked_about(mice, column, num_folds):
+    write_groups(a1="drug", a2="drug", b1="saline", b2="saline")
+
+    answer_all(partial(list_folds, mice), column)
+
+    assert len({*list_folds(mice)}) == num_folds
+
+
+def test_copies_of_a_video_are_in_one_fold(mice):
+    write_groups(a1="", a2="", b1="")
+    Path("a2.mp4").write_text("a1")
+
+    assert list_folds(mice) == ["a1.mp4", "a1.mp4", "b1.mp4"]
+
+
+def test_a_review_without_a_group_is_asked_for_one(mice, tmp_path_factory, monkeypatch):
+    write_groups(a1="m1", a2="m2", b1="m3", b2="m4", c1="m5")
+    monkeypatch.chdir(tmp_path_factory.mktemp("search"))
+    write_search("events.csv", searched("later.avi", (1, 4, "groom", 0.9)))
+    add("events.csv")
+    add_review = partial(motion, f"label events.csv --into {mice.root}")
+
+    answer_all(add_review, "m2")
+    assert len(list_folds(mice)) == 5
+    add_review()
+
+    folds = list_folds(mice)
+    assert (len(folds), len({*folds})) == (6, 5)
 
 
 def test_the_videos_of_one_boris_observation_are_in_one_fold(mice):
@@ -131,7 +166,7 @@ def test_the_videos_of_one_boris_observation_are_in_one_fold(mice):
         **{name: observation(*events, videos=[f"{name}1.mp4", f"{name}2.mp4"]) for name in "ab"}
     )
 
-    folds = group_by_units(annotated(mice), "")
+    folds = group_by_units(annotated(mice), mice.root)
 
     assert [one.group for one in folds.recordings] == ["a1.mp4", "a1.mp4", "b1.mp4", "b1.mp4"]
     assert folds.column == "boris_observation"
@@ -139,25 +174,21 @@ def test_the_videos_of_one_boris_observation_are_in_one_fold(mice):
 
 def test_folds_need_two_values(mice):
     with pytest.raises(ConfigError, match="room"):
-        group_by_column("room", annotated(mice), "folds")
+        group_by_column("room", annotated(mice), mice.root, "folds")
 
 
-def test_a_variable_called_group_sets_n_only_on_request(mice):
-    Path("new.mp4").unlink()
-
-    assert [count_in_training(mice.root, column) for column in ("", "group")] == [3, 2]
-
-
-@pytest.mark.parametrize(("subject", "fold"), [("b", "b1.mp4"), ("", "new.mp4")])
-def test_a_recording_with_only_answers_keeps_its_group(mice, subject, fold):
+@pytest.mark.parametrize("subject", ["b", ""])
+def test_a_recording_with_only_answers_keeps_its_group(mice, subject):
     Path("answers.csv").write_text(
         f"video,start,end,label,answer,subject,Group\nnew.mp4,1,3,groom,yes,{subject},x\n"
     )
+    group = partial(group_by_column, "subject", annotated(mice), mice.root, "folds")
 
-    recordings, _, warnings = group_by_column("subject", annotated(mice), "folds")
+    if not subject:
+        answer_all(group, "b")
 
     assert annotated(mice).recordings[-1].group == "x"
-    assert (recordings[-1].group, bool(warnings)) == (fold, not subject)
+    assert group().recordings[-1].group == "b1.mp4"
 
 
 def test_a_review_brings_its_variable_into_the_folds(mice, tmp_path_factory, monkeypatch):
@@ -166,10 +197,12 @@ def test_a_review_brings_its_variable_into_the_folds(mice, tmp_path_factory, mon
     add("events.csv")
     pd.read_csv("events_reviewed.csv").assign(Room="2").to_csv("events_reviewed.csv", index=False)
 
+    Path(mice.root, "study.yaml").write_text("independent: room")
+
     motion(f"label events.csv --into {mice.root}")
 
-    recordings, _, warnings = group_by_column("room", annotated(mice), "folds")
-    assert (len({recording.group for recording in recordings}), warnings) == (2, [])
+    recordings, *_ = group_by_column("room", annotated(mice), mice.root, "folds")
+    assert len({recording.group for recording in recordings}) == 2
 
 
 @pytest.mark.parametrize("video", ["a1.mp4", "a1"])

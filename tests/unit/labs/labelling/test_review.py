@@ -310,11 +310,14 @@ def test_a_deleted_review_starts_without_watched_time():
     assert not load_progress(open_review(EVENTS).items, [])[0]
 
 
-def test_a_second_reviewer_is_told_of_the_group_that_the_first_gave():
+def test_a_second_review_keeps_the_group_that_the_first_gave():
     mark(0, 5)
+    Path("train/study.yaml").write_text("independent: video")
     pd.read_csv(REVIEW).assign(group="cage7").to_csv(REVIEW, index=False)
     add_reviewed(EVENTS, TRAINING)
     open_review(EVENTS, table=Path("ben.csv"))
     mark(0, 12, Path("ben.csv"))
 
-    assert "cage7" in str(add_reviewed(Path("ben.csv"), TRAINING))
+    add_reviewed(Path("ben.csv"), TRAINING)
+
+    assert {*pd.read_csv(Path(TRAINING.root, "from_ben.csv"))["group"]} == {"cage7"}

@@ -91,7 +91,9 @@ def test_long_names_keep_their_size(options):
 )
 @pytest.mark.parametrize("column", ["group", "subject"])
 def test_the_interval_is_students_over_independent_units(panels, column, groups, percents, size):
-    figure = draw(study([10] * 4, end=[1, 2, 4, 7], dose="high", **{column: [*groups]}), by="dose")
+    events = study([10] * 4, end=[1, 2, 4, 7], dose="high", **{column: [*groups]})
+
+    figure = draw(events, by="dose", independent=column)
 
     strip = panels[0].strips["high"]
     expected = stats.ttest_1samp(percents, 0).confidence_interval()

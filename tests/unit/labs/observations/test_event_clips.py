@@ -51,8 +51,9 @@ def test_each_event_is_a_clip_and_each_recording_is_tested_once(listed):
     assert folds(videos) == ["a", "b", "c"]
 
 
-def test_a_subjects_recordings_are_held_out_together(listed):
+def test_a_subjects_recordings_are_held_out_together(listed, tmp_path):
     rows = [f"{row},{'m2' if row[0] == 'b' else 'm1'}" for row in USUAL]
+    (tmp_path / "days/study.yaml").write_text("independent: subject")
 
     assert folds(listed(rows, f"{HEADER},subject")) == ["ac", "b"]
 

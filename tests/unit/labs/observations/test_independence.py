@@ -2,6 +2,8 @@
 
 import json
 import re
+import shutil
+from functools import partial
 from pathlib import Path
 
 import pandas as pd
@@ -12,54 +14,36 @@ from pipelines.io.errors import ConfigError
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.datasets.csv_adapter import annotated
 from pipelines.labs.events import tested_recordings
-from pipelines.labs.observations.dataset_columns import check_dataset_column, list_extra_cells
-from pipelines.labs.observations.independence import find_units
+from pipelines.labs.observations.dataset_columns import group_by_units
+from pipelines.labs.observations.independence import ask_for_units
 from pipelines.labs.observations.validation import Validation
+from pipelines.labs.studies.study_file import OpenQuestionsError, store_answers
 from pipelines.labs.web_pages import build_recording_page
 from pipelines.settings.datasets import CsvOptions
 from tests.unit.labs.labelling.conftest import write_clip
 
 EACH, THRICE, TWICE = "abcdefghijkl", "aaabbbcccddd", "aabbccddeeff"
-INDIVIDUALS = [f"Individual{number}" for number in "111222333444"]
 # The true n of 12 recordings, the column that gives it, their subjects and their other columns.
-RIGHT_BY_DEFAULT = {
+CLEAR = {
     "unnamed mice": (12, "video", [""] * 12, {}),
-    "mice on three days": (4, "subject", THRICE, {}),
+    "mice on two days": (6, "subject", TWICE, {}),
     "new residents": (12, "video", ["resident,intruder"] * 12, {}),
-    "residents in group": (4, "group", ["resident,intruder"] * 12, {"group": THRICE}),
+    "residents in group": (6, "group", ["resident,intruder"] * 12, {"group": TWICE}),
     "pairs on two days": (6, "subject", [f"{pair}1,{pair}2" for pair in TWICE], {}),
-    "cages": (
-        12,
-        "video",
-        ["individual1,individual2", "individual1,individual2,individual3"] * 6,
-        {},
-    ),
-    "one dog": (1, "group", ["Rex"] * 12, {"group": ["Rex"] * 12}),
     "two arenas": (12, "video", ["left,right"] * 11 + ["left"], {}),
     "parents": (12, "video", ["Männchen,Weibchen"] * 10 + ["Männchen", "Weibchen"], {}),
-    "a silent intruder": (
-        12,
-        "video",
-        ["Resident mouse,Intruder mouse"] * 11 + ["Resident mouse"],
-        {},
-    ),
     "tanks": (12, "group", ["1,2,3"] + ["1,2,3,4"] * 11, {"group": EACH}),
-    "litters in group": (6, "group", ["pup1", "pup2"] * 6, {"group": TWICE}),
-    "families": (
-        12,
-        "group",
-        ["child,father", "child,mother", "child,mother"] * 4,
-        {"group": EACH},
-    ),
-    "numbered animals": (4, "subject", INDIVIDUALS, {}),
+    "a stimulus": (6, "mouse_id", [f"{mouse},stimulus" for mouse in TWICE], {"mouse_id": TWICE}),
+    "trials in group": (6, "subject", TWICE, {"group": EACH}),
+    "mice named twice": (6, "group", TWICE, {"group": TWICE.upper()}),
 }
-DESIGNS = RIGHT_BY_DEFAULT | {
-    "a stimulus": (4, "mouse_id", [f"{mouse},stimulus" for mouse in THRICE], {"mouse_id": THRICE}),
-    "trials in group": (4, "subject", INDIVIDUALS, {"group": EACH}),
+DESIGNS = CLEAR | {
+    "mice on three days": (4, "subject", THRICE, {}),
+    "one dog": (1, "group", ["Rex"] * 12, {"group": ["Rex"] * 12}),
+    "litters in group": (6, "group", ["pup1", "pup2"] * 6, {"group": TWICE}),
     "treatments in group": (12, "subject", EACH, {"Group": "ab" * 6}),
-    "a camera in group": (12, "subject", EACH, {"group": "a" * 12}),
-    "litters in a variable": (4, "litter", EACH, {"litter": THRICE}),
-    "residents in a variable": (4, "mouse_id", ["resident"] * 12, {"mouse_id": THRICE}),
+    "a camera in group": (12, "video", EACH, {"group": "a" * 12}),
+    "litters in a variable": (4, "litter", TWICE, {"litter": THRICE, "group": "ab" * 6}),
 }
 
 
@@ -71,46 +55,51 @@ def videos(tmp_path_factory):
     return root
 
 
-def count_in_training(root, independent):
-    dataset = annotated(CsvOptions(root=str(root)))
-    check_dataset_column(independent, dataset, "independent")
-    tested = [
-        tested_recordings.Tested(recording.path, 1, recording.group, recording.events, [], [])
-        for recording in dataset.recordings
-    ]
-    return tested_recordings.units_of(tested, [*list_extra_cells(dataset)], independent).number
+def count_in_training(root, independent=""):
+    return group_by_units(
+        annotated(CsvOptions(root=str(root))), str(root), independent
+    ).units.number
+
+
+def answer_all(command, answer):
+    """Give one answer to all of a command's questions, and return them."""
+    with pytest.raises(OpenQuestionsError) as raised:
+        command()
+    questions = [question for group in raised.value.by_text.values() for question in group]
+    assert all(answer in question.choices for question in questions if question.choices)
+    store_answers(raised.value.path, dict.fromkeys(questions, answer))
+    return questions
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("design", DESIGNS)
-def test_a_design_gets_its_true_n(videos, tmp_path, design):
+def test_a_design_gets_its_true_n_in_every_command(videos, tmp_path, design):
     number, column, subjects, columns = DESIGNS[design]
     table = pd.DataFrame({name: [*values] for name, values in columns.items()})
     table["video"] = [f"{name}.avi" for name in EACH]
     table["subject"] = [names.split(",") for names in subjects]
     table = table.explode("subject").assign(start=0, end=0.5, label="groom", dose="low")
-    path, plot = videos / "annotations.csv", tmp_path / "plot.svg"
+    root = shutil.copytree(videos, tmp_path / "study")
+    path, plot = root / "annotations.csv", tmp_path / "plot.svg"
     table.to_csv(path, index=False)
 
-    for independent in (column, ""):
-        compared = agreement(path, table, videos=videos, independent=independent).attrs
-        budget = time_budget(path, plot, by="dose", independent=independent, zeros="none").attrs
+    def compare(independent=""):
+        compared = agreement(path, table, videos=root, independent=independent)
+        return compared.attrs["totals"][0]["n_independent"]
 
-        counted = compared["totals"][0]["n_independent"]
-        assert re.search(rf"n = ({counted}|\d+ \({counted}\))<", plot.read_text("utf-8"))
-        assert count_in_training(videos, independent) == counted
-        assert compared["notes"] == budget["notes"]
-        if independent:
-            assert (counted, compared["notes"]) == (number, [])
-        elif design in RIGHT_BY_DEFAULT:
-            assert counted == number
-        else:
-            (note,) = compared["notes"]
-            assert f"{column} gives {number}" in note
+    assert compare(column) == number
+    if design not in CLEAR:
+        with pytest.raises(OpenQuestionsError, match=column):
+            count_in_training(root)
+        answer_all(compare, column)
+    time_budget(path, plot, by="dose", zeros="none")
+
+    assert compare() == count_in_training(root) == number
+    assert re.search(rf"n = ({number}|\d+ \({number}\))<", plot.read_text("utf-8"))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("independent", "number"), [("", 5), ("boris_observation", 3)])
+@pytest.mark.parametrize(("independent", "number"), [("", 3), ("video", 5)])
 def test_the_videos_of_a_boris_observation_can_count_once(tmp_path, independent, number):
     observations = {}
     for name, num_videos in {"a": 2, "b": 2, "c": 1}.items():
@@ -129,10 +118,9 @@ def test_the_videos_of_a_boris_observation_can_count_once(tmp_path, independent,
     path, plot = tmp_path / "study.boris", tmp_path / "plot.svg"
     path.write_text(json.dumps({"behaviors_conf": ethogram, "observations": observations}))
 
-    notes = time_budget(path, plot, by="dose", independent=independent).attrs["notes"]
+    time_budget(path, plot, by="dose", independent=independent)
 
-    assert ("n = 5 (3)<" if independent else "n = 5<") in plot.read_text("utf-8")
-    assert any("boris_observation gives 3" in note for note in notes) == (not independent)
+    assert ("n = 5<" if independent else "n = 5 (3)<") in plot.read_text("utf-8")
     assert count_in_training(tmp_path, independent) == number
 
 
@@ -147,8 +135,8 @@ def mice(tmp_path, monkeypatch):
     return pd.concat([table.assign(label="groom"), table[:6].assign(label="rear")])
 
 
-def count_units(first, second):
-    totals = agreement(first, second).attrs["totals"]
+def count_units(first, second, independent="subject"):
+    totals = agreement(first, second, independent=independent).attrs["totals"]
     assert {row["verdict"] for row in totals} == {"inconclusive"}
     return {(row["label"], row["measure"]): row["n_independent"] for row in totals}
 
@@ -161,8 +149,11 @@ def test_a_nest_without_events_does_not_join_the_other_hens(mice):
     assert agreement(table, table).attrs["totals"][0]["n_independent"] == 10
 
 
-def test_nothing_is_assumed_if_all_columns_agree():
-    assert not find_units("12", [("1", "subject", "m1"), ("2", "subject", "m2")]).alternatives
+def test_a_budget_asks_only_if_it_plots_intervals(mice):
+    assert len(time_budget(mice, "budget.csv", zeros="none"))
+    with pytest.raises(OpenQuestionsError, match="subject"):
+        time_budget(mice.assign(dose=mice["subject"] == "a"), "treated.csv", zeros="none")
+    assert not Path("treated.csv").exists()
 
 
 def test_a_comparison_takes_its_units_from_a_table_of_variables(mice):
@@ -185,38 +176,42 @@ def test_an_animal_without_events_keeps_its_recording_in_its_unit(mice):
     assert compared.attrs["totals"][0]["n_independent"] == 3
 
 
-@pytest.mark.parametrize("missing", ["NA", "N/A"])
-@pytest.mark.parametrize(("column", "independent"), [("id", "id"), ("group", ""), ("subject", "")])
-def test_a_missing_value_joins_no_recordings(missing, column, independent):
-    values = zip("12345", ["a", "a", "b", missing, missing], strict=True)
+@pytest.mark.parametrize("missing", ["", "NA", "N/A"])
+@pytest.mark.parametrize(("column", "independent"), [("id", "ID"), ("group", ""), ("subject", "")])
+def test_a_missing_value_is_asked_for(tmp_path, missing, column, independent):
+    cells = [
+        (video, column, value) for video, value in zip("123456", [*"abcde", missing], strict=True)
+    ]
+    ask = partial(ask_for_units, "123456", cells, tmp_path, independent, str(tmp_path))
 
-    units = find_units("12345", [(video, column, value) for video, value in values], independent)
+    (question,) = answer_all(ask, "A")
 
-    assert units.number == 4
-    assert f"{missing} in {column}" in units.describe_assumption()
-
-
-def test_a_comparison_names_a_missing_value_of_the_chosen_column(mice):
-    (note,) = agreement(mice, mice.assign(litter="NA"), independent="litter").attrs["notes"]
-
-    assert "NA in litter" in note
+    assert (question.item[-1], ask().by_video["6"], ask().number) == ("6", "1", 5)
 
 
-def test_a_group_without_values_is_not_the_default(mice):
-    assert count_units(mice, mice.assign(group="NA"))["groom", "total"] == 3
+def test_names_that_start_with_their_group_need_no_answer(tmp_path):
+    cells = [(video, "group", video[:3]) for video in ("top_1.mp4", "top_2.mp4", "low_1.mp4")]
+    videos = [*(video for video, _, _ in cells), "low_2.mp4"]
+
+    assert ask_for_units(videos, cells, tmp_path, "group").number == 2
+    with pytest.raises(OpenQuestionsError, match="side_1"):
+        ask_for_units([*videos, "side_1.mp4"], cells, tmp_path, "group")
 
 
-def test_values_that_differ_in_case_stay_apart_and_are_named():
-    units = find_units("12", [("1", "id", "M1"), ("2", "id", "m1")], "id")
+def test_a_budget_has_the_values_that_were_answered_or_are_in_the_names(mice):
+    events = mice[:3].assign(subject="", group=["x", "y", ""], camera=["top", "top", ""])
+    events["video"] = [Path(video).rename(f"top_{video}") for video in events["video"]]
+    Path("study.yaml").write_text("independent: group\nunits: {group of top_2.avi: y}")
 
-    assert units.number == 2
-    assert {"M1", "m1"} <= {*units.describe_assumption().split()}
+    budget = time_budget(events)
+
+    assert budget[["group", "camera"]].sum().tolist() == ["xyy", "top" * 3]
 
 
 def test_a_value_is_not_split(mice):
     grouped = mice.assign(group="room 1 | " + mice["subject"])
 
-    assert count_units(mice, grouped)["groom", "total"] == 3
+    assert count_units(mice, grouped, "group")["groom", "total"] == 3
 
 
 def test_a_chapter_without_events_belongs_to_the_animal_of_its_observation(tmp_path):
@@ -261,22 +256,14 @@ def test_either_side_names_the_animals(mice, track):
     assert counts == count_units(model, mice)
 
 
-@pytest.mark.parametrize(("groups", "number"), [("xxxxxxxxxx", 1), ("uuuxxxyyy ", 4)])
-def test_groups_come_before_subjects(mice, groups, number):
-    grouped = mice.assign(group=pd.Series([*groups]).str.strip())
-
-    assert count_units(mice, grouped)["groom", "total"] == number
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize(("by", "size"), [("dose", "n = 4 (2)"), ("Group", "n = 4 (1)")])
-def test_a_level_with_one_unit_has_one(mice, by, size):
-    events = mice[:10].assign(**{by: ["high"] * 6 + ["low"] * 4})
+def test_a_level_with_one_unit_has_one(mice):
+    events = mice[:10].assign(dose=["high"] * 6 + ["low"] * 4)
 
-    notes = time_budget(events, "plot.svg", by=by).attrs["notes"]
+    time_budget(events, "plot.svg", by="dose", independent="subject")
 
-    assert {*re.findall(r"n = [^<]+", Path("plot.svg").read_text("utf-8"))} == {"n = 6 (1)", size}
-    assert any("by group" in note for note in notes) == (by == "Group")
+    sizes = re.findall(r"n = [^<]+", Path("plot.svg").read_text("utf-8"))
+    assert {*sizes} == {"n = 6 (1)", "n = 4 (2)"}
 
 
 @pytest.mark.parametrize("is_tracked", [False, True])
@@ -306,7 +293,11 @@ def test_a_unit_in_several_folds_is_reported(groups, is_split):
 def test_the_table_of_variables_may_name_the_animals(mice, column):
     variables = mice[:10][["video", "subject"]].rename(columns={"subject": column}).assign(dose="1")
 
-    time_budget(mice[:10].drop(columns="subject"), "plot.svg", variables=variables, by="dose")
+    events = mice[:10].drop(columns="subject")
+    plot = partial(time_budget, events, "plot.svg", variables=variables, by="dose")
+
+    answer_all(plot, "subject")
+    plot()
 
     assert "n = 10 (3)" in Path("plot.svg").read_text("utf-8")
 

@@ -318,7 +318,6 @@ def test_a_search_does_not_observe_what_was_recorded_later():
     ("column", "names", "units", "verdict"),
     [
         ("subject", "uvwxyz", (6, "recording"), "reliable"),
-        ("subject", "xxxxxx", (6, "recording"), "reliable"),
         ("subject", "xxyyzz", (3, "animal"), "inconclusive"),
         ("group", "xxyyzz", (3, "group"), "inconclusive"),
         ("Group", "xyxyxy", (2, "group"), "inconclusive"),
@@ -330,11 +329,11 @@ def test_a_verdict_says_what_it_rests_on(column, names, units, verdict):
     )
     table = table.assign(label="rest", **{column: [*names]})
 
-    attrs = agreement(table, table.assign(end=table["end"] + [0.2, -0.2] * 3)).attrs
+    second = table.assign(end=table["end"] + [0.2, -0.2] * 3)
 
-    row = attrs["totals"][0]
+    row = agreement(table, second, independent=column).attrs["totals"][0]
+
     assert (row["n_independent"], row["unit"], row["verdict"]) == (*units, verdict)
-    assert bool(attrs["notes"]) == (len({*names}) < len(names))
 
 
 def test_a_class_that_was_looked_for_and_never_seen_has_zeros():

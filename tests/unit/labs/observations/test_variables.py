@@ -62,14 +62,10 @@ def test_a_table_without_a_key_is_offered_both():
         budget("chick_id,diet\nc1,grain\n")
 
 
-def test_a_row_of_another_folder_is_used_only_if_the_recording_may_have_moved(caplog):
-    assert "".join(budget("video,dose\na,1\nold/b.avi,2\n")["dose"]) == "1122"
-    assert "old/b.avi" in caplog.text
-    assert "".join(budget("video,dose\nnew/a,1\nold/b.avi,2\n")["dose"].dropna()) == "11"
-
-    searched("old/b.avi")
-
-    assert "".join(budget("video,dose\na,1\nold/b,2\n")["dose"].dropna()) == "11"
+def test_a_row_of_another_folder_is_not_used():
+    assert "".join(budget("video,dose\na,1\nold/b.avi,2\n")["dose"].dropna()) == "11"
+    with pytest.raises(PipelineError, match="old/a"):
+        budget("video,dose\nold/a,1\nold/b,2\n")
 
 
 @pytest.mark.slow

@@ -138,9 +138,9 @@ def thinned[Item](frames: Iterable[Item], num: int) -> list[Item]:
 class EvenSample[Item]:
     """An incremental version of `thinned`, to which frames are added one at a time."""
 
-    def __init__(self, num: int) -> None:
+    def __init__(self, num: int, step: int = 1) -> None:
         self.frames: list[Item] = []
-        self._limit, self._step, self._num_added = MAX_BUFFERED * num, 1, 0
+        self._limit, self._step, self._num_added = MAX_BUFFERED * num, step, 0
 
     def add(self, frame: Item) -> None:
         if self._num_added % self._step == 0:

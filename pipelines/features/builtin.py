@@ -4,9 +4,11 @@ A vector has two halves of equal length: the `motion_vector`, and five statistic
 features. Nothing is fitted or centred, so a vector depends on its video alone.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import chain, tee
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import safetensors.numpy
@@ -15,6 +17,7 @@ from numpy.typing import NDArray
 from pipelines.features.appearance import (
     NUM_FRAMES,
     AppearanceEncoder,
+    EvenSample,
     ImageEncoder,
     join_statistics,
     pool_statistics,
@@ -24,16 +27,16 @@ from pipelines.features.encoder import Encoder
 from pipelines.features.encoder_description import Description
 from pipelines.features.encoder_names import BUILTIN
 from pipelines.features.fetch_encoder import download_weights, read_weights
-from pipelines.features.frame_sources import AppearanceSource, warn_of_few_frames
-from pipelines.features.motion_grid import SHAPE, in_parts
+from pipelines.features.frame_sources import AppearanceSource, FrameMotion, warn_of_few_frames
+from pipelines.features.motion_grid import in_parts
 from pipelines.features.motion_vector import (
-    FINE_GRID,
     FRAME_SIZE,
     NUM_FEATURES,
+    ZERO_MOTION,
     fine_histograms,
     motion_vector,
 )
-from pipelines.features.motion_volume import motion_volume, open_motion, usual_fps
+from pipelines.features.motion_volume import motion_between, motion_volume, open_motion, usual_fps
 from pipelines.features.motion_windows import timed_motion
 from pipelines.features.windows import FrameSource, Part
 from pipelines.io.arrays import Arrays, FloatArray, unit
@@ -54,7 +57,9 @@ VERSION = 2
 DIGEST = digest_of(f"{BUILTIN} {VERSION}".encode())
 DINOV2 = "facebook/dinov2-small"
 NUM_STATISTICS, TEMPORAL_STATISTICS = 5, slice(1, 3)  # See `pool_statistics`.
-ZERO_MOTION = np.zeros((*FINE_GRID, SHAPE[-1]), np.float32)
+# Motion that is too slow for the flow of consecutive frames is measured at this stride. Long videos
+# get a larger one, which leaves up to `MAX_BUFFERED * SLOW_FRAMES` frames.
+SLOW_STRIDE, SLOW_FRAMES = 3, 64
 
 
 class _Motion(FrameSource):
@@ -64,9 +69,8 @@ class _Motion(FrameSource):
             warn_of_few_frames(path, reader, part_seconds)
         return reader.crop(content_region(path))
 
-    def stream(self, reader: VideoReader, seconds: float) -> Iterator[tuple[float, FloatArray]]:
-        yield 0.0, ZERO_MOTION
-        yield from _timed_histograms(reader, num_processors())
+    def stream(self, reader: VideoReader, seconds: float) -> Iterator[tuple[float, FrameMotion]]:
+        return _timed_histograms(reader, num_processors())
 
 
 class _Appearance(AppearanceSource):
@@ -88,13 +92,12 @@ class Builtin(Encoder):
         """Compute motion and appearance in one pass, since decoding large frames is slow."""
         with self._motion.open(path) as reader:
             sample = tap_frames(reader)
-            motion = motion_vector(histograms for _, histograms in _timed_histograms(reader))
+            motion = _motion_half((frame for _, frame in _timed_histograms(reader)), reader.fps)
         return _join_halves(motion, self._appearance.encoder.encode(sample.frames))
 
     def encode_window(self, parts: Sequence[Part]) -> FloatArray:
         flow, appearance = parts
-        # The first frame's flow comes from before the window.
-        motion = motion_vector(flow.frames[1:] or [ZERO_MOTION])
+        motion = _motion_half(flow.frames, flow.fps)
         return _join_halves(motion, self._appearance.window_features(appearance))
 
     def for_table(self, stored: Description) -> Encoder:
@@ -118,9 +121,29 @@ class _FirstVersion(Builtin):
 
 def _timed_histograms(
     reader: VideoReader, num_threads: int = 1
-) -> Iterator[tuple[float, FloatArray]]:
-    frames = (TimedFrame(seconds, frame.grey(FRAME_SIZE)) for seconds, frame in reader.deferred())
-    return timed_motion(frames, reader.fps, num_threads, fine_histograms)
+) -> Iterator[tuple[float, FrameMotion]]:
+    frames, copies = tee(TimedFrame(t, frame.grey(FRAME_SIZE)) for t, frame in reader.deferred())
+    motion = timed_motion(frames, reader.fps, num_threads, fine_histograms)
+    motion = chain([(0.0, ZERO_MOTION)], motion)
+    for (seconds, histograms), frame in zip(motion, copies, strict=False):
+        yield seconds, FrameMotion(histograms, frame.pixels)
+
+
+def _motion_half(frames: Iterable[FrameMotion], fps: float) -> FloatArray:
+    """Describe the motion; if that has mostly faded, try a time lapse of the frames."""
+    lapse = EvenSample[Any](SLOW_FRAMES, SLOW_STRIDE)
+
+    def histograms() -> Iterator[FloatArray]:
+        for index, frame in enumerate(frames):
+            lapse.add(frame.grey)
+            if index:  # The first frame's flow comes from before a window.
+                yield frame.motion
+
+    vector = motion_vector(histograms())
+    if np.linalg.norm(vector) > 0.5:
+        return vector
+    slow = motion_between(lapse.frames, usual_fps(fps), histograms=fine_histograms)
+    return max(vector, motion_vector(slow, only_sustained=True), key=np.linalg.norm)
 
 
 def _join_halves(motion: FloatArray, patches: NDArray[np.float16]) -> FloatArray:

@@ -30,7 +30,7 @@ ZERO_MOTION = np.zeros(SHAPE[1:], np.float32)
 
 class FrameMotion(NamedTuple):
     motion: FloatArray  # Histograms of the optical flow from the previous frame to this one.
-    grey: FrameArray | None  # The frame at `READ_SIZE`, for the motion crop.
+    grey: FrameArray | None  # The frame, for the motion crop or a time lapse.
 
 
 class MotionSource(FrameSource):

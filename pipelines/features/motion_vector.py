@@ -6,7 +6,7 @@ motion. So overlapping windows share their optical flow, although each has its o
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial, reduce
-from itertools import batched, product
+from itertools import batched, chain, product
 
 import numpy as np
 
@@ -26,26 +26,32 @@ _OFFSETS = ((CORNERS - CORNERS[:, None]) @ (9, 3, 1)).ravel()
 BY_OFFSET = np.stack([unit(offset == _OFFSETS) for offset in range(14)])
 GRID = (2, 4, 4)  # Time bins, rows and columns of the first-order histograms of the crop.
 NUM_FEATURES = 1376
+ZERO_MOTION = np.zeros((*FINE_GRID, 2 * NUM_DIRECTIONS), np.float32)
 # The `_peak` or `_sustained_speed` up to which a video is still, and from which its motion has
 # full weight.
 STILL_PEAK, MOVING_PEAK, PEAK_FRAMES = 4.0, 10.0, 4
 
 
-def motion_vector(motion: Iterable[FloatArray]) -> FloatArray:
+def motion_vector(motion: Iterable[FloatArray], only_sustained: bool = False) -> FloatArray:
     """Describe the `fine_histograms` of consecutive frames.
 
     The vector has length 1, and fades to exactly 0 where the flow is no more than sensor noise.
     """
-    peaks = []
+    peaks = [0.0]
 
     def measured() -> Iterator[FloatArray]:
         for steps in batched(motion, PEAK_FRAMES, strict=False):
-            peaks.append(_peak(reduce(np.add, steps)) / PEAK_FRAMES)
+            if not only_sustained:
+                peaks.append(_peak(reduce(np.add, steps)) / PEAK_FRAMES)
             if len(steps) == PEAK_FRAMES:
                 peaks.append(_sustained_speed(steps))
             yield from steps
 
-    volume = _cropped(volume_of(measured(), NUM_TIMES))
+    steps = measured()
+    volume = volume_of(chain([next(steps, ZERO_MOTION)], steps), NUM_TIMES)
+    if max(peaks) <= STILL_PEAK:
+        return np.zeros(NUM_FEATURES, np.float32)
+    volume = _cropped(volume)
     flow = volume[..., MOTION]
     # An edge's polarity depends on clothing and background, so opposite directions are merged.
     edges = np.add(*np.split(volume[..., EDGES], 2, axis=-1))

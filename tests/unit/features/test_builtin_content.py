@@ -130,6 +130,18 @@ def test_a_faint_animal_in_a_dark_video_moves(builtin):
     assert np.linalg.norm(vector[slice(*builtin.description.halves["motion"])]) > 0.6
 
 
+def test_a_slow_animal_has_a_direction_in_clips_and_windows(builtin, tmp_path):
+    frames = np.repeat(160 + texture(0, 480, 640)[None] // 20, 17, axis=0)
+    for index, frame in enumerate(frames):
+        cv2.ellipse(frame, (300 + index, 240), (40, 25), 0, 0, 360, (40, 40, 40), -1)
+
+    rightward = motion_of(builtin, frames)
+    (row,) = builtin.timeline(write(tmp_path / "a.mp4", frames), 2)
+
+    assert rightward @ builtin.description.half_of(row.embedding, "motion") > 0.9
+    assert rightward @ motion_of(builtin, frames[::-1]) < 0.5
+
+
 @pytest.mark.parametrize("frames", [np.zeros((4, 48, 64, 3), np.uint8), scene(step=(0, 0))])
 def test_a_still_video_has_a_unit_vector_without_motion(builtin, frames):
     assert np.linalg.norm(builtin.embed(frames, fps=FPS)) == pytest.approx(1)

@@ -12,9 +12,10 @@ import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
-from itertools import chain
 from pathlib import Path
 from typing import Any, Self
+
+import pyarrow as pa
 
 from pipelines.features.embed_videos import Request, RowSource
 from pipelines.features.encoder import Embedding
@@ -26,6 +27,7 @@ from pipelines.features.table_store import (
     as_text,
     has_embeddings,
     table_schema,
+    with_column,
     with_texts,
     write_batches,
 )
@@ -46,6 +48,8 @@ _INDEX = """
     CREATE INDEX by_file ON videos (file, stored);
 """
 _INSERT = "INSERT OR REPLACE INTO videos VALUES (?, ?, ?, ?, ?, ?)"
+
+type AddedCells = dict[tuple[str, float | None], Batch]
 
 log = logging.getLogger(__name__)
 
@@ -154,7 +158,12 @@ class GrowingTable:
         if not (parts or self._is_changed):
             return self._tables[-1].num_rows if self._tables else 0
         self._remove_leftovers()
-        batches = chain.from_iterable(map(self._current_rows, range(len(self._tables))))
+        cells = self._former_cells()
+        batches = (
+            self._with_cells(batch, cells) if cells and table.path in parts else batch
+            for file, table in enumerate(self._tables)
+            for batch in self._current_rows(file)
+        )
         num_rows = self._write(merged := self._parts / "merged.parquet", batches)
         rename(merged, self.path)
         # Oldest first: a part that outlives a newer one would bring back outdated rows.
@@ -217,6 +226,27 @@ class GrowingTable:
                 order, names, statuses = zip(*rows, strict=True)
                 taken = batch if order == (*range(len(batch)),) else batch.take([*order])
                 yield with_texts(taken, video_id=names, video=names, status=statuses)
+
+    def _former_cells(self) -> AddedCells:
+        """Return what a user added to the rows that are dropped, by their location and start."""
+        cells: AddedCells = {}
+        query = "SELECT 1 FROM videos WHERE location NOT NULL AND file = ? AND stored = ?"
+        for file, table in enumerate(self._tables):
+            if table.path == self.path and (names := [f.name for f in table.added_fields()]):
+                for batch in table.batches(["video", "start", *names]):
+                    for index, (video, start) in enumerate(_row_keys(batch)):
+                        if not self._index.execute(query, [file, video]).fetchone():
+                            location = self._location(table.path_of(video))
+                            cells[location, start] = batch.select(names).take([index])
+        return cells
+
+    def _with_cells(self, batch: Batch, cells: AddedCells) -> Batch:
+        """Give the new rows of changed videos the cells that a user added to their former rows."""
+        rows = [cells.get((self._location(video), start)) for video, start in _row_keys(batch)]
+        for field in next(iter(cells.values())).schema:
+            column = [row[field.name] if row else pa.nulls(1, field.type) for row in rows]
+            batch = with_column(batch, field.name, pa.concat_arrays(column))
+        return batch
 
     def _is_due(self, rows: Sequence[object]) -> bool:
         return len(rows) >= BATCH_SIZE or time.monotonic() - self._saved_at > SAVE_SECONDS
@@ -290,3 +320,7 @@ class GrowingTable:
 
 def _is_gone(video: str) -> bool:
     return not Path(video).exists()
+
+
+def _row_keys(batch: Batch) -> Iterator[tuple[str, float | None]]:
+    return zip(batch["video"].to_pylist(), batch["start"].to_pylist(), strict=True)

@@ -100,11 +100,14 @@ def as_batch(rows: Sequence[tuple[Embedding, Version]], schema: pa.Schema) -> Ba
     return pa.RecordBatch.from_pylist(cells, schema)
 
 
+def with_column(batch: Batch, name: str, column: pa.Array) -> Batch:
+    """Replace or add a column."""
+    return batch.drop_columns({name} & {*batch.schema.names}).append_column(name, column)
+
+
 def with_texts(batch: Batch, **columns: Sequence[str]) -> Batch:
-    """Replace or add columns of text."""
-    batch = batch.drop_columns([name for name in columns if name in batch.schema.names])
     for name, texts in columns.items():
-        batch = batch.append_column(name, pa.array(texts, pa.string()))
+        batch = with_column(batch, name, pa.array(texts, pa.string()))
     return batch
 
 

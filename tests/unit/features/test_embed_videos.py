@@ -235,6 +235,24 @@ def test_a_users_column_is_kept(name):
     assert pq.read_table(TABLE)[name].to_pylist() == ["x", "y", None]
 
 
+@pytest.mark.parametrize("every", [None, 1])
+def test_a_users_cells_outlive_a_change_of_the_video(every):
+    embed("monday", TABLE, every)
+    table = pd.read_parquet(TABLE)
+    table.assign(note=pd.Categorical(table["video"]), row=range(len(table))).to_parquet(TABLE)
+    before = pd.read_parquet(TABLE).drop(columns=["embedding", "digest", "status"])
+    write_video("monday/a.avi", 9, 5)
+
+    embed("monday tuesday", TABLE, every)
+
+    after = pd.read_parquet(TABLE).sort_values(["video", "start"], ignore_index=True)
+    pd.testing.assert_frame_equal(
+        after[before.columns][: len(before)], before, check_dtype=False, check_categorical=False
+    )
+    assert after["note"][len(before) :].isna().all()
+    assert_fresh(TABLE, every)
+
+
 def test_arrays_stay_inside_their_folder_and_follow_a_conversion(monkeypatch):
     monkeypatch.chdir("monday")
     embed(". ../tuesday", "arrays", 1)

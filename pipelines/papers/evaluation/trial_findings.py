@@ -111,8 +111,8 @@ def warn_of_objective(task: OwnTask, loss: Tensor, reference: str) -> None:
     backbone, code = task.model.backbone, code_loading.allowed[reference]
     if not loss.isfinite():
         log.warning("%s: the loss on random clips is %s", reference, loss.item())
-    if not any(weight.requires_grad for weight in backbone.parameters()):
-        log.warning("%s: the backbone, the only part that is saved, is frozen", reference)
+    if all(weight.grad is None for weight in backbone.parameters()):
+        log.warning("%s: the backbone, the only part that is saved, starts frozen", reference)
     if isinstance(backbone, OwnBackbone) and (match := _BY_NAME.search(code.files[code.path])):
         text = "%s: the names of backbone.%s() start with `network.`; call it on backbone.network"
         log.warning(text, reference, match[1])

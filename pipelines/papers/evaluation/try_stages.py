@@ -48,8 +48,9 @@ from pipelines.settings.training import RecipeConfig
 # videos.
 MAX_PIXELS = 3_000_000
 # An objective must reach the backbone in one of these steps. It may first fill a queue, or warm up
-# its head.
-GRADIENT_STEPS = (*range(1, 8), 100, 1000, 10_000, 100_000)
+# its head. Its hooks, which may count the steps, also run for all others up to `NUM_HOOK_STEPS`.
+NUM_HOOK_STEPS = 2048
+GRADIENT_STEPS = {*range(1, 8), 128, 512, NUM_HOOK_STEPS, 10_000, 100_000}
 _NEEDS_GPU = re.compile(r"CUDA|NVIDIA|GPU")
 
 
@@ -185,9 +186,18 @@ def _try_training(
 def _check_gradient(task: OwnTask, batch: Batch, recipe: RecipeConfig, reference: str) -> None:
     """Refuse an objective that never reaches the backbone."""
     last_step = recipe.schedule.length - 1 if recipe.schedule.unit == "steps" else math.inf
-    for step in GRADIENT_STEPS:
-        if findings.is_disconnected(task.model.backbone):
-            _take_step(task, batch, recipe, Fit(), int(min(step, last_step)))
+    tested = {int(min(step, last_step)) for step in GRADIENT_STEPS}
+    for step in sorted({*tested, *range(1, min(max(tested), NUM_HOOK_STEPS))}):
+        if not findings.is_disconnected(task.model.backbone):
+            return
+        try:
+            if step in tested:
+                _take_step(task, batch, recipe, Fit(), step)
+            else:
+                task.before_step(step)
+                task.after_step()
+        except LookupError, AttributeError:
+            return  # The step is beyond a schedule in epochs, or a hook needs the forward pass.
     if findings.is_disconnected(task.model.backbone):
         raise ConfigError(
             f"{reference}: no gradient reaches the backbone, the only part that is saved; check "

@@ -315,16 +315,24 @@ LATE = OBJECTIVE.replace(
 )
 LATE += "\n    def before_step(self, step):\n        self.step = step\n"
 WARMED_UP = LATE.replace("self.step > 2", "self.step > 300")
+SWITCHED = LATE.replace(
+    "self.step = step", "self.step = 3 if step == 50 else vars(self).get('step', 0)"
+)
+COUNTED = WARMED_UP.replace("self.step = step", "self.step = vars(self).get('step', 0) + 1")
+TABULATED = WARMED_UP.replace("self.step = step", "self.step = range(500)[step]")
 
 
 @pytest.mark.parametrize(
-    "text", [DETACHED, FROZEN, LATE, WARMED_UP], ids=["detached", "frozen", "late", "warmed_up"]
+    "text",
+    [DETACHED, FROZEN, LATE, WARMED_UP, SWITCHED, COUNTED, TABULATED],
+    ids=["detached", "frozen", "late", "warmed_up", "switched", "counted", "tabulated"],
 )
 def test_an_objective_must_reach_the_backbone_unless_it_freezes_it(planned, text):
     write("flow.py", text)
     plan = planned()
     stage = plan.stages[pretrain(plan, "smoke", "mine", SOURCE, 0)]
-    stage.settings["recipe"]["schedule"] |= {"unit": "steps", "length": 500}
+    unit = "epochs" if text == TABULATED else "steps"
+    stage.settings["recipe"]["schedule"] |= {"unit": unit, "length": 500}
 
     with pytest.raises(ConfigError, match="requires_grad_") if text == DETACHED else nullcontext():
         run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])

@@ -27,7 +27,7 @@ from pipelines.features.encoder import Encoder
 from pipelines.features.encoder_description import Description
 from pipelines.features.encoder_names import BUILTIN
 from pipelines.features.fetch_encoder import download_weights, read_weights
-from pipelines.features.frame_sources import AppearanceSource, FrameMotion, warn_of_few_frames
+from pipelines.features.frame_sources import AppearanceSource, FrameMotion, MotionSource
 from pipelines.features.motion_grid import in_parts
 from pipelines.features.motion_vector import (
     FRAME_SIZE,
@@ -38,7 +38,7 @@ from pipelines.features.motion_vector import (
 )
 from pipelines.features.motion_volume import motion_between, motion_volume, open_motion, usual_fps
 from pipelines.features.motion_windows import timed_motion
-from pipelines.features.windows import FrameSource, Part
+from pipelines.features.windows import Part
 from pipelines.io.arrays import Arrays, FloatArray, unit
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError, PipelineError
@@ -62,12 +62,9 @@ NUM_STATISTICS, TEMPORAL_STATISTICS = 5, slice(1, 3)  # See `pool_statistics`.
 SLOW_STRIDE, SLOW_FRAMES = 3, 64
 
 
-class _Motion(FrameSource):
+class _Motion(MotionSource):
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
-        reader = open_motion(path, FRAME_SIZE, part_seconds)
-        if part_seconds:
-            warn_of_few_frames(path, reader, part_seconds)
-        return reader.crop(content_region(path))
+        return super().open(path, part_seconds).crop(content_region(path))
 
     def stream(self, reader: VideoReader, seconds: float) -> Iterator[tuple[float, FrameMotion]]:
         return _timed_histograms(reader, num_processors())
@@ -82,7 +79,8 @@ class Builtin(Encoder):
     uses_onnx = True
 
     def __init__(self) -> None:
-        self._motion, self._appearance = _Motion(), _Appearance(AppearanceEncoder(_load_dinov2()))
+        self._motion = _Motion(FRAME_SIZE)
+        self._appearance = _Appearance(AppearanceEncoder(_load_dinov2()))
         self.sources = self._motion, self._appearance
         end = NUM_FEATURES + NUM_STATISTICS * self._appearance.encoder.num_features
         halves = {"motion": [0, NUM_FEATURES], "appearance": [NUM_FEATURES, end]}

@@ -125,7 +125,8 @@ class GrowingTable:
             return True
         file, stored, *_ = sources[0]
         if sources[0][3] != location:  # If the video was renamed, its rows follow it.
-            self._release(next((old for *_, name, old in sources if old and _is_gone(name)), ""))
+            gone = (old for *_, name, old in sources if old and not Path(name).exists())
+            self._release(next(gone, ""))
         self._release(location)
         self._index.execute(_INSERT, [file, stored, *version, as_text(video), location])
         self._is_changed = True
@@ -316,10 +317,6 @@ class GrowingTable:
         """Remove the unfinished work on any version of a video."""
         for folder in self._parts.glob(f"*-{self._tag(video)}"):
             shutil.rmtree(folder)
-
-
-def _is_gone(video: str) -> bool:
-    return not Path(video).exists()
 
 
 def _row_keys(batch: Batch) -> Iterator[tuple[str, float | None]]:

@@ -119,8 +119,7 @@ def arrays_digest(path: Path) -> str:
 
 def fixed_length_text(text: str) -> np.ndarray[Any, Any]:
     """Encode a string as a fixed-length attribute, which is checksummed; see `read_text`."""
-    encoded = text.encode()
-    return np.array(encoded, dtype=h5py.string_dtype("utf-8", max(1, len(encoded))))
+    return fixed_length_texts([text]).reshape(())
 
 
 def fixed_length_texts(texts: Sequence[str]) -> np.ndarray[Any, Any]:

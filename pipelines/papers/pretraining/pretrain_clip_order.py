@@ -4,10 +4,8 @@ This equals MotionFit's loss on RGB with the classification weight lambda set to
 """
 
 import functools
-import math
 
 from torch import Tensor
-from torch.nn.functional import cross_entropy
 
 from pipelines.features.clips.clip_dataset import ClipDataset
 from pipelines.features.clips.sampling import consecutive_starts
@@ -15,12 +13,12 @@ from pipelines.io.command import run
 from pipelines.models.heads import Classifier, OrderHead
 from pipelines.papers.pretraining.method import Context, PretrainArguments, build_model, pretrain
 from pipelines.papers.training.clip_sources import long_enough, sampled_score, training_batches
-from pipelines.papers.training.tasks import Batch, Task, orders_of, shuffled
+from pipelines.papers.training.tasks import Batch, PretextClassification, orders_of, shuffled
 from pipelines.papers.training.trainer import Training
 from pipelines.settings.pretraining import ClipOrderRecipe
 
 
-class ClipOrder(Task):
+class ClipOrder(PretextClassification):
     """Clip order prediction (VCOP): cross-entropy over all permutations of a video's clips."""
 
     def __init__(self, model: Classifier, num_clips: int, seed: int) -> None:
@@ -29,19 +27,7 @@ class ClipOrder(Task):
         self.model = model
         self.head = OrderHead(model.backbone.num_features, num_clips, seed)
 
-    def forward(self, batch: Batch) -> dict[str, Tensor]:
-        logits, orders = self._predict(batch)
-        accuracy = (logits.argmax(-1) == orders).float().mean()
-        self.chance_loss = math.log(logits.shape[-1])
-        return {"loss": cross_entropy(logits, orders), "top1": accuracy}
-
-    def score(self, batch: Batch) -> Tensor:
-        """Return 1 for each correctly predicted order, else 0; shape (B,)."""
-        logits, orders = self._predict(batch)
-        is_correct: Tensor = logits.argmax(-1) == orders
-        return is_correct.float()
-
-    def _predict(self, batch: Batch) -> tuple[Tensor, Tensor]:
+    def predict(self, batch: Batch) -> tuple[Tensor, Tensor]:
         clips = batch["rgb"]
         orders = orders_of(batch["seed"], clips.shape[1])
         permuted = shuffled(clips, orders)

@@ -3,24 +3,23 @@
 The target of a clip is the teacher's prediction for one of its frames, drawn at random.
 """
 
-import math
 from functools import partial
 
 import numpy as np
 import torch
 from torch import Tensor
-from torch.nn.functional import cross_entropy, linear
+from torch.nn.functional import linear
 
 from pipelines.features.clips.clip_dataset import Item
 from pipelines.io.command import run
 from pipelines.papers.pretraining import method
 from pipelines.papers.pretraining.encode_frames import ImageTeacher
-from pipelines.papers.training.tasks import Batch, Task
+from pipelines.papers.training.tasks import Batch, PretextClassification
 from pipelines.papers.training.trainer import Training
 from pipelines.settings.pretraining import DistInitRecipe
 
 
-class SoftLabels(Task):
+class SoftLabels(PretextClassification):
     """Cross-entropy to the teacher's probabilities."""
 
     # The teacher's last layer.
@@ -34,18 +33,7 @@ class SoftLabels(Task):
         for name in ("weight", "bias"):
             self.register_buffer(name, getattr(teacher.classifier, name), persistent=False)
 
-    def forward(self, batch: Batch) -> dict[str, Tensor]:
-        logits, targets = self._predict(batch)
-        agreement = (logits.argmax(1) == targets.argmax(1)).float().mean()
-        self.chance_loss = math.log(logits.shape[-1])
-        return {"loss": cross_entropy(logits, targets), "top1": agreement}
-
-    def score(self, batch: Batch) -> Tensor:
-        """Return 1 for each clip on whose top class student and teacher agree, else 0."""
-        logits, targets = self._predict(batch)
-        return (logits.argmax(1) == targets.argmax(1)).float()
-
-    def _predict(self, batch: Batch) -> tuple[Tensor, Tensor]:
+    def predict(self, batch: Batch) -> tuple[Tensor, Tensor]:
         features = batch["image_features"].flatten(0, 1)
         # Disable autocast: dividing by the temperature amplifies half-precision errors.
         with torch.autocast(features.device.type, enabled=False):

@@ -7,7 +7,6 @@ held-out videos.
 Shapes: B images per batch, R square crops of each, C_T labels, S x S px.
 """
 
-import math
 from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
@@ -17,7 +16,6 @@ import cv2
 import numpy as np
 import torch
 from torch import Tensor
-from torch.nn.functional import cross_entropy
 from torch.utils.data import Dataset
 
 from pipelines.features.clips.clip_dataset import Item, SampleKey, check_stored
@@ -29,7 +27,7 @@ from pipelines.models.heads import Classifier
 from pipelines.models.memory import Pass
 from pipelines.papers.pretraining.method import Context, PretrainArguments, build_model, pretrain
 from pipelines.papers.training.clip_sources import sampled_batches, sampled_score
-from pipelines.papers.training.tasks import Batch, Task
+from pipelines.papers.training.tasks import Batch, PretextClassification
 from pipelines.papers.training.trainer import Training
 from pipelines.settings.clips import ClipConfig, ColourConfig
 from pipelines.settings.pretraining import MosiRecipe, PseudoMotionConfig
@@ -308,7 +306,7 @@ class FrameDataset(Dataset[Item]):
         return item | key.entries()
 
 
-class MotionClassification(Task):
+class MotionClassification(PretextClassification):
     """Cross-entropy over the pseudo motions generated from single images.
 
     A batch holds ``image`` ``(B, R, 3, S, S)``, ``index`` and ``seed`` ``(B,)``. Clips are
@@ -320,23 +318,12 @@ class MotionClassification(Task):
         self.model = model
         self.motion = motion
 
-    def forward(self, batch: Batch) -> dict[str, Tensor]:
-        logits, labels = self._predict(batch)
-        accuracy = (logits.argmax(-1) == labels).float().mean()
-        self.chance_loss = math.log(logits.shape[-1])
-        return {"loss": cross_entropy(logits, labels), "top1": accuracy}
-
-    def score(self, batch: Batch) -> Tensor:
-        """Return 1 for each clip whose pseudo motion is classified correctly, else 0."""
-        logits, labels = self._predict(batch)
-        return (logits.argmax(-1) == labels).float()
-
     def passes(self, batch: Batch, num_videos: int) -> list[Pass]:
         clips, num_clips = self.motion.clips, num_videos * self.motion.num_labels
         shape = num_clips, 3, clips.num_frames, clips.crop_px, clips.crop_px
         return [Pass(self.model, torch.empty(shape, device="meta"))]
 
-    def _predict(self, batch: Batch) -> tuple[Tensor, Tensor]:
+    def predict(self, batch: Batch) -> tuple[Tensor, Tensor]:
         with torch.no_grad():
             clips, labels = self.motion.generate(batch["image"], sample_seeds(batch))
         logits: Tensor = self.model(clips)

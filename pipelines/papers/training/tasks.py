@@ -144,6 +144,27 @@ def videos_of(batch: Batch, rows: slice) -> Batch:
     return {name: values[rows] for name, values in batch.items()}
 
 
+class PretextClassification(Task):
+    """Cross-entropy to targets that the task makes itself."""
+
+    def predict(self, batch: Batch) -> tuple[Tensor, Tensor]:
+        """Return logits (N, K), and their targets: classes (N,) or probabilities (N, K)."""
+        raise TypeError(f"{type(self).__name__} defines no targets")
+
+    def forward(self, batch: Batch) -> dict[str, Tensor]:
+        logits, targets = self.predict(batch)
+        self.chance_loss = math.log(logits.shape[-1])
+        loss = functional.cross_entropy(logits, targets)
+        return {"loss": loss, "top1": _is_top1(logits, targets).mean()}
+
+    def score(self, batch: Batch) -> Tensor:
+        return _is_top1(*self.predict(batch))
+
+
+def _is_top1(logits: Tensor, targets: Tensor) -> Tensor:
+    return (logits.argmax(1) == (targets.argmax(1) if targets.ndim == 2 else targets)).float()
+
+
 class Classification(Task):
     """Cross-entropy to labels or pseudo-labels, averaged over clips (MotionFit Eq. 1)."""
 

@@ -1,14 +1,11 @@
 """The scores that `motion pretrain --labelled` prints, and how to use the classifier."""
 
-import logging
-import math
 from pathlib import Path
 
 from pipelines.cli.arguments import print_line
 from pipelines.cli.pretrain_settings import SettingsFile
 from pipelines.cli.probe_features import probe_features
 from pipelines.cli.probe_summary import summarise_probe
-from pipelines.features.evaluation.intervals import NORMAL_QUANTILE
 from pipelines.features.network_encoder import load_network
 from pipelines.io.code_files import is_reference
 from pipelines.io.errors import plural
@@ -21,11 +18,6 @@ from pipelines.papers.tables.runs_store import RUNS_SCHEMA
 from pipelines.runner.datasets.catalog import options_of
 from pipelines.settings.datasets import CsvOptions
 from pipelines.settings.methods import as_built
-
-log = logging.getLogger(__name__)
-
-# With fewer test clips, the 95 % margin of an accuracy can exceed ten points.
-MIN_TEST_CLIPS = 100
 
 
 def print_probe(file: SettingsFile, folder: Path) -> None:
@@ -63,14 +55,6 @@ def print_score(file: SettingsFile, method: str) -> None:
         f"{gain['baseline_mean']} % from {baseline_title}. Gain: {gain['effect']} points "
         f"({interval})"
     )
-    if num_tested < MIN_TEST_CLIPS:
-        # Half the width of the Wilson interval of 50 %.
-        margin = 50 * NORMAL_QUANTILE / math.sqrt(num_tested + NORMAL_QUANTILE**2)
-        log.warning(
-            f"{num_tested} test clips are few: by chance alone, such an accuracy can be off by "
-            f"{margin:.0f} points, or more if clips share a recording. Label more clips before you "
-            "rely on it"
-        )
     model = f"{file.pool}_{method}_classifier"
     clips = file.settings.datasets[target["dataset"]]["root"]
     print_line("To classify clips with the fine-tuned network of the first seed:")

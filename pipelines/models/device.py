@@ -133,7 +133,7 @@ def _agrees_with_cpu(name: str) -> bool:
     except RuntimeError as error:
         reason = str(error)
     if reason:
-        log.warning("using the CPU instead of the GPU (%s): %s", name, reason)
+        _warn_of_cpu(f"{name}: {reason}")
     return not reason
 
 

@@ -137,7 +137,7 @@ def _download_files(
 ) -> None:
     """Download and unpack the missing `files`.
 
-    A damaged or unavailable archive does not stop the other files; its error is raised at the end.
+    A damaged or unavailable archive does not stop the other files; errors are raised at the end.
     """
     missing = [file for file in files if not _is_done(file, root)]
     if not missing:
@@ -154,15 +154,12 @@ def _download_files(
             _install(file, root, f"{number}/{len(files)} {_name(file)}", command)
             num_unreachable = 0
         except (DownloadError, archives.DamagedArchiveError) as error:
-            log.warning("%s", error)
             errors.append(error)
             num_unreachable += isinstance(error, UnreachableError)
             if num_unreachable == MAX_UNREACHABLE:
                 break
-    if len(errors) > 1:
-        raise type(errors[0])(f"{len(errors)} files failed, see above. The first: {errors[0]}")
     if errors:
-        raise errors[0]
+        raise type(errors[0])("\n".join(map(str, errors))) from errors[0]
 
 
 def _name(file: RemoteFile) -> str:

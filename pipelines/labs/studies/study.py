@@ -246,7 +246,8 @@ def _assemble(
         readings, matches, () if source.dataset else inside, source, answers
     )
     observations = drop_searches_with_review(observations)
-    _refuse_without_sidecar(observations)
+    # A comparison needs no sidecar, since it lists the recordings that one side lacks.
+    _check_sidecars([] if compared else observations, answers, bool(source.dataset))
     if source.dataset:
         observations = [*_drop_unreviewed(observations, assumptions)]
     for steps in STUDY_STEPS:
@@ -305,7 +306,9 @@ def _list_unnamed(
     answers: StudyFile,
 ) -> set[Path]:
     """Return the recordings that no file names, in the given folder or beside annotated ones."""
-    annotated = {Path(part.video) for part in observations if not part.is_detected}
+    annotated = {
+        Path(part.video) for part in observations if not part.is_detected or _lacks_sidecar(part)
+    }
     is_of_one_video = source.annotations or any("*" in part.series for part in observations)
     if not annotated or (is_of_one_video and not (source.path.is_dir() or source.dataset)):
         return set()
@@ -420,17 +423,24 @@ def _drop_unreviewed(
             yield observation
 
 
-def _refuse_without_sidecar(observations: Observations) -> None:
-    """Refuse detections without the sidecar that says what was searched, and what was edited."""
-    for part in observations:
-        is_bare = part.is_predicted and not (part.search or part.scheme.is_closed)
-        if is_bare and not observed_path(part.file).exists():
-            raise DatasetError(
-                f"{part.file}: expected annotations, found detections of `motion find` without "
-                f"their sidecar {observed_path(part.file).name}, which lists what was searched. "
-                "Restore that. If a person has checked all events, delete or rename the column "
-                "probability"
-            )
+def _lacks_sidecar(part: Observation) -> bool:
+    is_bare = part.is_predicted and not (part.search or part.scheme.is_closed)
+    return is_bare and not observed_path(part.file).exists()
+
+
+def _check_sidecars(observations: Observations, answers: StudyFile, is_training: bool) -> None:
+    """Stop at detections without the sidecar that says what was searched, and what was edited."""
+    for part in filter(_lacks_sidecar, observations):
+        problem = (
+            f"{part.file}: expected annotations, found detections of `motion find` without their "
+            f"sidecar {observed_path(part.file).name}. Restore that. If a person has checked all "
+            "events, delete or rename the column probability"
+        )
+        if not is_training:
+            text = f"{problem}. Or read it without the animals and classes that have no events:"
+            ask_about_file(part.file, text, answers, choices=(READ,))
+        elif not part.review:
+            raise DatasetError(problem)
 
 
 def _join(parts: Observations) -> Observation:

@@ -539,8 +539,9 @@ def test_detections_without_their_sidecar_are_refused():
 
     with pytest.raises(DatasetError, match=r"events\.csv\.observed\.json"):
         annotated_recordings(CsvOptions(root="."))
-    with pytest.raises(DatasetError, match="probability"):
+    with pytest.raises(ConfigError, match="probability"):
         time_budget(path)
+    assert answered(lambda: budget(path, "total"), "read") == [[2]]
     pd.read_csv(path).drop(columns="probability").to_csv(path, index=False)
     assert annotated_recordings(CsvOptions(root="."))[0].events
 

@@ -106,13 +106,6 @@ def table5(browser: Page, report: Path) -> None:
     open_page(browser, report.as_uri())
     browser.evaluate("document.documentElement.style.overflow = 'hidden'")  # no scroll bar
     save(browser, "table5_report", end="#flow")
-    # The README's picture has no descriptions, and no rows after MotionFit's.
-    hidden = ".bars th small, .bars .chosen ~ tr"
-    browser.evaluate(f"document.querySelectorAll('{hidden}').forEach(element => element.remove())")
-    browser.evaluate(
-        f"document.querySelector('.bars caption').style.paddingBottom = '{MARGIN_PX}px'"
-    )
-    save(browser, "table5_headline", end=".bars + p")
 
 
 if __name__ == "__main__":

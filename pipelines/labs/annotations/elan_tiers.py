@@ -2,7 +2,7 @@
 
 An annotation's class is its text (`sit` on the tier `posture`), its tier (`groom`, with no text or
 a note), or both (`hand moving`, if `foot` has `moving` too). One file may not show which applies,
-so all files that are read together decide. The rules are in docs/marks.md.
+so all files that are read together decide.
 """
 
 import re

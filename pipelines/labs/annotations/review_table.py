@@ -193,7 +193,7 @@ def _without_background(events: Iterable[Event]) -> list[Event]:
 
 
 def list_named_classes(path: Path, table: Table) -> set[str]:
-    """Return the classes of a table's events and marks."""
+    """Return the classes that a table names in `label` or in `reviewed_classes`."""
     classes = set[str]()
     for line, values in table.rows:
         if values["label"].casefold() == NOTHING:
@@ -204,7 +204,7 @@ def list_named_classes(path: Path, table: Table) -> set[str]:
 
 
 def report_renamed_classes(path: Path, table: Table) -> Iterator[str]:
-    """Warn of a likely renaming: one class has events but no mark, and another only marks."""
+    """Warn of a likely renaming: one class only in `label`, one only in `reviewed_classes`."""
     marks = [row for row in table.rows if row.values["label"].casefold() == NOTHING]
     marked = list_named_classes(path, table._replace(rows=marks))
     labels = without_names({row.values["label"] for row in table.rows}, [NOTHING])
@@ -219,7 +219,7 @@ def report_renamed_classes(path: Path, table: Table) -> Iterator[str]:
 def limit_to_marks(
     path: Path, observation: Observation, rows: Sequence[CsvRow], classes: Collection[str]
 ) -> Annotations:
-    """Restrict the observed time to a table's marks. `classes` are those of the whole table."""
+    """Restrict the observed time to the fully annotated intervals. `classes` are the table's."""
     background = [pair for pair in zip(observation.events, rows, strict=True) if _is_mark(*pair)]
     statuses = {_status(row) for _, row in background}
     marks = [(event.subject, _read_mark(path, event, row)) for event, row in background]

@@ -93,8 +93,8 @@ class Extractor:
         """Write a feature file that holds only why the recording is skipped; return that reason."""
         # The reason may hold a file name that is not valid Unicode, which HDF5 can't store.
         problem = problem.encode(errors="replace").decode()
-        # Don't rewrite an unchanged file: `motion find` retries every time, and Snakemake would
-        # retrain.
+        # `motion find` tries a skipped recording again in every run. Keep the file if the recording
+        # is unchanged, since a newer file would make Snakemake train the detector again.
         if not problem_of(args.out) or is_worth_retrying(args.out, args.source):
             digests, video = Digests.of(args.source, self._encoder), Path(args.source.video)
             write_part(args.out, [""], [], digests, args.stamp(), problem, video)

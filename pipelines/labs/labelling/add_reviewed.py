@@ -71,7 +71,7 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
     added, lines = [part for part in parts if part.observed.rows], overlaps.lines
     lines += _report_new_classes(added, dataset.recordings, options.root)
     if num_checked := count_checked_elsewhere(list_detected(recordings)):
-        lines.append(f"Not added: {num_checked} accepted or corrected events outside the marks")
+        lines.append(f"Not added: {num_checked} accepted or corrected events outside marked time")
     if not (added or earlier or overlaps.replaced):
         problem = (
             f"{events}: expected a marked interval to add, found none. Mark one in: "

@@ -108,7 +108,7 @@ def _draw_frames(
     upcoming, current = deque(events), tuple[Event, ...]()
     draw_tag = lru_cache(maxsize=256)(panel.draw_tag)
     for seconds, pixels in frames:
-        # An event between two frames is shown in the second.
+        # An event that starts and ends between two frames is shown in the later frame.
         current = tuple(event for event in current if event.end > seconds + ROUNDING_SECONDS)
         while upcoming and upcoming[0].start <= seconds + ROUNDING_SECONDS:
             current += (upcoming.popleft(),)

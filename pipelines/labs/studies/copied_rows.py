@@ -85,7 +85,7 @@ def _is_uniform(observed: ObservedTable) -> bool:
 
 
 def _is_tabular(observed: ObservedTable, has_marks: bool) -> bool:
-    """Return whether marks can state the observed time: they limit either animals or classes."""
+    """Return whether table rows can express the observed time, by animal or class but not both."""
     pairs = product(observed.subjects, {row.label for row in observed.rows})
     return (_is_uniform(observed) or not has_marks) and all(
         observed.time(subject, label) == shared(observed.time(subject), observed.time(label=label))

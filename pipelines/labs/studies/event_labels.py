@@ -129,13 +129,13 @@ class EventTable:
         return {entry.label for entry, _ in self._rows} - {NOTHING}
 
     def list_marks(self) -> list[tuple[str, MarkClasses]]:
-        """Return the recording and the classes of each mark."""
+        """Return the video and the `reviewed_classes` of each fully annotated interval."""
         self._refresh()
         marks = (values for entry, values in self._rows if _is_mark(entry))
         return [(values["video"], self._read_classes(values)) for values in marks]
 
     def edit_marks(self, change: Callable[[MarkClasses], MarkClasses]) -> None:
-        """Change the classes of the marks of all recordings, in one write."""
+        """Apply `change` to the `reviewed_classes` of all fully annotated intervals at once."""
 
         def change_row(row: Row) -> Row:
             entry, values = row
@@ -143,7 +143,7 @@ class EventTable:
                 return row
             return _with_cells(row, {CLASSES: encode_classes(classes)})
 
-        # A new class is not observed in other files either, which only their copies can say.
+        # Other programs' files can't record that a new class is unobserved, so copy their rows.
         for video in self.copies if change(None) else ():
             if self._list_copies(video):
                 self.edit(video, [], [])

@@ -45,7 +45,7 @@ def has_table_marks(observation: Observation) -> bool:
 
 
 def find_marked_part(observation: Observation) -> list[Span]:
-    """Return the marks if every event touches one, and otherwise the whole recording."""
+    """Return the fully annotated intervals if every event touches one, or else all time."""
     marks = list_marks(observation)
     bouts = (event for event in observation.events if event.label != NOTHING)
     is_inside = marks and all(within([bout], marks, is_closed=True) for bout in bouts)
@@ -151,7 +151,7 @@ def _list_pass(part: Observation, annotations: Observations) -> list[Observation
     """Return the observations that pool their marks with `part`, itself included."""
     direct = [other for other in annotations if _are_one_pass(part, other)]
     with_events = [other for other in direct if other.coded_behaviours]
-    # A table of events may have its marks in one further table for each class.
+    # An event table's fully annotated intervals may be in separate tables, one for each class.
     return [
         other
         for other in annotations

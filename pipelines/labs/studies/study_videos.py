@@ -1,6 +1,6 @@
 """Find the recordings that a study's annotation files name. `VideoNames` does the matching.
 
-A recording is a video or, without one, a track file. docs/studies.md has the search order.
+A recording is a video or, without one, a track file.
 """
 
 from collections import Counter, defaultdict

@@ -287,7 +287,8 @@ def _limit(
         path, observation._replace(intervals=review.intervals), review, classes
     )
     (observation,) = reading.observations
-    if is_reviewed:  # A table of `--into` doesn't say which classes were the model's.
+    # `motion label --into` doesn't record the model's classes, so treat all as added by a person.
+    if is_reviewed:
         scheme = observation.scheme._replace(added=review.classes)
         observation = observation._replace(review=review, scheme=scheme)
     # Training accepts a recording outside its folder only by an absolute path.

@@ -148,7 +148,7 @@ def _list_class_marks(part: Observation, label: str) -> list[Span]:
 
 
 def _list_pass(part: Observation, annotations: Observations) -> list[Observation]:
-    """Return the observations that pool their marks with `part`, itself included."""
+    """Return the observations of `part`'s coding pass, which share fully annotated intervals."""
     direct = [other for other in annotations if _are_one_pass(part, other)]
     with_events = [other for other in direct if other.coded_behaviours]
     # An event table's fully annotated intervals may be in separate tables, one for each class.

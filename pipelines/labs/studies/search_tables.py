@@ -221,8 +221,8 @@ class SearchTable:
             return []
         command = command_line(["motion", "label", search.path, "--table", self.path])
         return [
-            f"{self.path}: {search.path} has changed for {listed(names, 3)}. "
-            f"To take that over and keep your corrections: {command}"
+            f"{self.path} is outdated: {search.path} has changed for {listed(names, 3)}. "
+            f"To update the review and keep your corrections: {command}"
         ]
 
 

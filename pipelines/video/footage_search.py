@@ -6,7 +6,8 @@
 3. `frame_comparison` confirms each match at up to 160 px. If the motion differs a little, the
    match holds only if the clip has no ties. Otherwise the difference may be another animal.
 4. An animal that stays in one place of an empty arena can't be told from an overlay. That counts
-   as a copy, unless the other clips show that the arena is empty.
+   as a copy, unless the other clips show that the arena is empty. If no other clip resembles
+   the clip, the same motion of a whole video suffices, except for `only_copies`.
 """
 
 from collections import defaultdict
@@ -173,7 +174,7 @@ class _Search:
             starts = defaultdict[Match, list[float]](list)  # of the alignments that were compared
             break_tie = partial(self._break_tie, video)
             for match in self._index.propose(video.thumbnails, is_as_long, break_tie):
-                compared = starts[match._replace(start=0, centre=0, is_tied=False)]
+                compared = starts[match._replace(start=0, centre=0, num_ties=1)]
                 if any(abs(start - match.start) < SHIFTS[-1] / 2 for start in compared):
                     continue
                 compared.append(match.start)
@@ -193,12 +194,15 @@ class _Search:
                     yield files[index].video_id, clip.file.video_id
 
     def _confirm(self, video: _Footage, clip: _Footage, match: Match) -> bool:
-        verdict, has_motion, _ = _comparison(video, clip, match)
+        verdict, has_motion, _, has_same_motion = _comparison(video, clip, match)
+        # Outlined text can't be told from a resting animal in another place. A leak is worse.
+        if has_same_motion and match.is_whole and match.num_ties == 1 and not self._only_copies:
+            return True
         # Two clips of an empty cage look alike too, but only a copy was encoded differently.
         if self._only_copies and not has_motion and video.encoding() == clip.encoding():
             return False
         # A mirrored copy has no ties among its fellow trials, yet resembles each of them mirrored.
-        is_tied = match.is_tied or (self._only_copies and video.is_mirrored)
+        is_tied = match.num_ties >= NUM_CANDIDATES or (self._only_copies and video.is_mirrored)
         if verdict == Verdict.ALTERED and (is_tied or not has_complex_motion(clip.thumbnails)):
             return False
         if verdict in (Verdict.SAME, Verdict.DIFFERENT):
@@ -215,7 +219,7 @@ class _Search:
         for match in takewhile(lambda match: match.is_whole, matches):
             if (clip := self._clips[match.clip_index]).file == footage.file:
                 continue
-            verdict, _, only_lacks = _comparison(footage, clip, match)
+            verdict, _, only_lacks, _ = _comparison(footage, clip, match)
             if only_lacks:
                 richer_clips.add(clip.file.checksum)
                 has_moving_animal |= verdict != Verdict.OVERLAID and clip.file != partner.file
@@ -261,7 +265,7 @@ def _overlap(video: _Footage, clip: _Footage, match: Match, reach: float) -> tup
 
 def _comparison(video: _Footage, clip: _Footage, match: Match) -> Comparison:
     ids = [(part.file.checksum, frames_of(part.file.video_id)) for part in (video, clip)]
-    key = *ids, video.is_mirrored, match._replace(clip_index=0, is_tied=False)
+    key = *ids, video.is_mirrored, match._replace(clip_index=0, num_ties=1)
     if key not in _comparisons:
         _comparisons[key] = _compare(video, clip, match)
     return _comparisons[key]

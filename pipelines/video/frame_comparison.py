@@ -51,6 +51,7 @@ class Comparison(NamedTuple):
     verdict: Verdict
     has_motion: bool
     only_lacks: bool  # The first video lacks something in most frames, and has nothing extra.
+    has_same_motion: bool  # Outside any overlay, whether or not its difference is mutual.
 
 
 class Frames(NamedTuple):
@@ -141,18 +142,20 @@ def _judge(ours: Floats, theirs: Floats) -> Comparison:
     correlations = (_normalised(changes[0]) * _normalised(changes[1])).sum(axis=1)
     moves_alike = np.quantile(correlations, 1 - FEW_FRAMES) >= MIN_CORRELATION
     errors *= ~overlay
+    is_gross = errors.max() > GROSS_ERROR or _has_other_background(ours, theirs)
     if balance > MAX_OVERLAY_BALANCE or fewer_add >= MOST_FRAMES:
         verdict = Verdict.DIFFERENT
     elif _share_of_frames(errors > 1) >= FEW_FRAMES:
         is_one_sided = fewer_add < FEW_FRAMES and more_add >= MOST_FRAMES
         verdict = Verdict.ALTERED if moves_alike or is_one_sided else Verdict.DIFFERENT
-    elif errors.max() > GROSS_ERROR or _has_other_background(ours, theirs):
+    elif is_gross:
         verdict = Verdict.ALTERED
     else:
         verdict = Verdict.OVERLAID if overlay.any() else Verdict.SAME
     has_extra = _share_of_frames(differs & (extra_edges > MIN_ERROR)) >= FEW_FRAMES
     only_lacks = not has_extra and _share_of_frames(differs) >= MOST_FRAMES
-    return Comparison(verdict, np.multiply(*changes).max() > MIN_ERROR**2, only_lacks)
+    has_motion = np.multiply(*changes).max() > MIN_ERROR**2
+    return Comparison(verdict, has_motion, only_lacks, bool(moves_alike and not is_gross))
 
 
 def _balance(values: Floats) -> float:

@@ -13,7 +13,7 @@ background, so it is found only as a whole video of the same length.
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache, partial
-from itertools import repeat
+from itertools import chain, repeat
 from typing import NamedTuple
 
 import numpy as np
@@ -77,7 +77,7 @@ class Match(NamedTuple):
     is_whole: bool = True  # The video shows nothing else.
     speed: float = 1.0  # Seconds of the clip per second of the video.
     zoom: tuple[float, float] = ZOOMS[0]
-    is_tied: bool = False  # Many clips match about as well.
+    num_ties: int = 1  # The clips that match about as well, including this one.
 
 
 # Given one match and the indices of the clips that tie with its clip, return the likeliest few.
@@ -141,11 +141,10 @@ def _verify_best(
     best = order[: min(max(least, len(ties)), NUM_CANDIDATES)].tolist()
     verified = [matches for index in best if (matches := [*verify(index)])]
     if len(ties) <= NUM_CANDIDATES:
-        is_tied = len(verified) == NUM_CANDIDATES
-        yield from (match._replace(is_tied=is_tied) for matches in verified for match in matches)
+        yield from (match._replace(num_ties=len(verified)) for match in chain(*verified))
     elif verified:
         for index in break_tie(verified[0][0], ties):
-            yield from (match._replace(is_tied=True) for match in verify(index))
+            yield from (match._replace(num_ties=len(ties)) for match in verify(index))
 
 
 class _WindowIndex:

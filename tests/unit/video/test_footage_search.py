@@ -46,12 +46,14 @@ def test_copies_of_small_animals_are_found_and_other_trials_are_not(length_px, a
     assert search([*paths, *trials], trials, only_copies=True) == copies
 
 
-@pytest.mark.parametrize(("action", "length_px"), [("walk", 0), ("turn", 6)])
-def test_a_stimulus_does_not_identify_even_a_single_clip(action, length_px):
-    clip = write_h264(Path("clip.mp4"), trial(0, 6, action, "screen"))
-    other = write_h264(Path("other.mp4"), trial(1, length_px, action, "screen"))
+@pytest.mark.parametrize(
+    ("action", "length_px", "num_clips"), [("walk", 0, 1), ("walk", 6, 1), ("turn", 6, 2)]
+)
+def test_a_stimulus_does_not_identify_even_a_few_clips(action, length_px, num_clips):
+    clips = [write_h264(Path(f"{n}.mp4"), trial(n, 6, action, "screen")) for n in range(num_clips)]
+    other = write_h264(Path("other.mp4"), trial(num_clips, length_px, action, "screen"))
 
-    assert not search([other], [clip])
+    assert not search([other], clips)
 
 
 @pytest.mark.parametrize(("action", "num_clips"), [("walk", 1), ("still", 4)])
@@ -142,6 +144,17 @@ def test_a_copy_with_a_caption_is_found():
     shown = search([write(Path("copy.avi"), captioned)], [write(Path("clip.avi"), frames)])
 
     assert shown == {"copy": {"clip"}}
+
+
+def test_a_copy_whose_timestamp_covers_a_texture_is_found():
+    texture = cv2.resize(np.random.default_rng(0).integers(0, 255, (60, 80), "u1"), (320, 240))
+    frames = [cv2.circle(texture.copy(), (40 + 8 * n, 140), 30, 255, -1) for n in range(30)]
+    clip = write_h264(Path("clip.mp4"), frames)
+    for frame in frames:
+        for grey, thickness in (0, 3), (255, 1):
+            cv2.putText(frame, "2026-03-04 11:00", (6, 17), 2, 0.35, grey, thickness, cv2.LINE_AA)
+
+    assert search([write_h264(Path("copy.mp4"), frames)], [clip]) == {"copy": {"clip"}}
 
 
 def test_one_motion_on_different_textures_is_no_copy():

@@ -190,14 +190,15 @@ def _check_gradient(task: OwnTask, batch: Batch, recipe: RecipeConfig, reference
     for step in sorted({*tested, *range(1, min(max(tested), NUM_HOOK_STEPS))}):
         if not findings.is_disconnected(task.model.backbone):
             return
-        try:
-            if step in tested:
-                _take_step(task, batch, recipe, Fit(), step)
-            else:
+        if step not in tested:
+            with suppress(Exception):  # A hook may need the forward pass, which is skipped here.
                 task.before_step(step)
                 task.after_step()
-        except LookupError, AttributeError:
-            return  # The step is beyond a schedule in epochs, or a hook needs the forward pass.
+            continue
+        try:
+            _take_step(task, batch, recipe, Fit(), step)
+        except LookupError:
+            return  # The step is beyond a schedule in epochs.
     if findings.is_disconnected(task.model.backbone):
         raise ConfigError(
             f"{reference}: no gradient reaches the backbone, the only part that is saved; check "

@@ -320,12 +320,17 @@ SWITCHED = LATE.replace(
 )
 COUNTED = WARMED_UP.replace("self.step = step", "self.step = vars(self).get('step', 0) + 1")
 TABULATED = WARMED_UP.replace("self.step = step", "self.step = range(500)[step]")
+# Its hook uses up what the forward pass has left, as a queue of keys does.
+QUEUED = WARMED_UP.replace(
+    "def forward(self, batch):", "def forward(self, batch):\n        self.keys = [0]"
+)
+QUEUED += "\n    def after_step(self):\n        self.queue, self.keys = [*self.keys], None\n"
 
 
 @pytest.mark.parametrize(
     "text",
-    [DETACHED, FROZEN, LATE, WARMED_UP, SWITCHED, COUNTED, TABULATED],
-    ids=["detached", "frozen", "late", "warmed_up", "switched", "counted", "tabulated"],
+    [DETACHED, FROZEN, LATE, WARMED_UP, SWITCHED, COUNTED, TABULATED, QUEUED],
+    ids=["detached", "frozen", "late", "warmed_up", "switched", "counted", "tabulated", "queued"],
 )
 def test_an_objective_must_reach_the_backbone_unless_it_freezes_it(planned, text):
     write("flow.py", text)

@@ -130,6 +130,7 @@ def _fit_to_folder(file: SettingsFile, videos: Videos, source: Path, method: str
         log.warning(f"{len(clips)} clips are few, so this lowers {lowered}")
     for training in trainings:
         log.info("  %s", training.describe(num_frames))
+    notices.check_lengths(trainings)
     file.save()
     return file
 

@@ -1,9 +1,11 @@
 """What `motion pretrain` says about videos that it leaves out, and settings without an effect."""
 
 import logging
+from collections.abc import Sequence
 from pathlib import Path
 
 from pipelines.cli.extract_inputs import Videos
+from pipelines.cli.pretrain_schedules import Training
 from pipelines.cli.pretrain_settings import WHOLE_FOLDER, SettingsFile
 from pipelines.io.provenance import project_folder
 from pipelines.runner.plan.exports import export_network
@@ -52,3 +54,13 @@ def unread_edits(file: SettingsFile, method: str) -> list[str]:
     read = {key for name in methods for key in file.row(name).read_edits()}
     written = dict(leaves(file.values.get("presets", {}).get(file.name, {})))
     return [key for key in written if key not in ("base", *WHOLE_FOLDER, *read)]
+
+
+def check_lengths(trainings: Sequence[Training]) -> None:
+    """Warn of each training schedule that is too short for the dataset."""
+    for training in trainings:
+        if training.is_short:
+            log.warning(
+                f"{training.key}.schedule.length is short; for this folder, we suggest at least "
+                f"{training.min_length} {training.recipe.schedule.unit}"
+            )

@@ -315,3 +315,15 @@ def test_float_flow_and_previews_of_single_videos(tmp_path, monkeypatch, make_vi
 
     extract_flow(tmp_path, "clip.mp4", "scene", "--size", "32")
     assert sorted(path.suffix for path in Path("out/clip").iterdir()) == [".jpg"] * 4 + [".npy"] * 3
+
+
+def test_a_folder_that_has_outgrown_its_shards_is_told_a_better_number(
+    tmp_path, monkeypatch, caplog
+):
+    monkeypatch.chdir(tmp_path)
+    save_settings("a_extract", Path("a"), 3, {})
+    assert not caplog.records
+
+    save_settings("a_extract", Path("a"), 20_000, {})
+
+    assert "num_shards" in caplog.text

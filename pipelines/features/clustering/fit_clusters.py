@@ -182,6 +182,9 @@ def main(args: FitClusters) -> None:
         raise ConfigError(
             f"{args.source}: {len(features)} clips are too few to cluster; add source videos"
         )
+    if num_clusters < kmeans.num_clusters:
+        change = f"reduced from {kmeans.num_clusters} to {num_clusters}"
+        log.warning(f"clustering.kmeans.num_clusters: {change}, because there are too few clips")
     clustering = fit_kmeans(features, num_clusters, kmeans, args.seed, kmeans.num_restarts)
     log.info(f"{num_clusters} clusters of {len(features)} out of {num_units} units: {clustering}")
     write_clusters(args.out, StoredClusters(clustering, units, len(features)), args.stamp())

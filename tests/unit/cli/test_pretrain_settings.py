@@ -89,16 +89,18 @@ def test_the_papers_schedules_stay_at_the_papers_size():
     assert file.values == file.without_generated().values
 
 
-def test_a_lengthened_schedule_keeps_its_shape_and_an_edited_one_its_length():
+def test_a_lengthened_schedule_keeps_its_shape_and_an_edited_one_its_length(caplog):
     lengthened = trainings(after_a_run("video_la_idt", 200, "paper"), "video_la_idt", 200)[1]
     edit({f"{lengthened.key}.schedule.length": 300})
 
     file = after_a_run("video_la_idt", 200)
     edited = trainings(file, "video_la_idt", 200)[1]
+    pretrain_notices.check_lengths([edited])
 
     schedule = lengthened.recipe.schedule
     assert (lengthened.num_steps, schedule.length, schedule.drops) == (3000, 3840, (3072, 3648))
     assert (edited.recipe.schedule.length, edited.recipe.schedule.drops) == (300, (240, 285))
+    assert "3840" in caplog.text
 
 
 def test_drops_follow_a_length_in_another_unit():

@@ -18,6 +18,7 @@ from pipelines.labs.annotations.cells import UNCLEAR, is_missing
 from pipelines.labs.annotations.timed_events import NOTHING
 from pipelines.labs.datasets.class_shortcuts import ClassKeys, follow_table
 from pipelines.labs.labelling.blinding import record_blinding
+from pipelines.labs.labelling.event_journal import open_journal
 from pipelines.labs.labelling.journal import Journal, journal_handlers
 from pipelines.labs.labelling.local_server import Handler, as_json, decoded
 from pipelines.labs.labelling.playback import Playback
@@ -25,7 +26,6 @@ from pipelines.labs.labelling.playlist import Playlist, PlaylistItem
 from pipelines.labs.labelling.saved_progress import (
     RecordingProgress,
     load_progress,
-    open_journal,
     save_progress,
 )
 from pipelines.labs.labelling.sprite_sheets import LAYOUTS

@@ -29,6 +29,7 @@ from pipelines.io.errors import (
     did_you_mean,
     listed,
 )
+from pipelines.io.file_identity import size_and_time
 from pipelines.io.system import command_line
 from pipelines.io.threads import num_processors
 from pipelines.labs.annotations.annotation_table import class_key
@@ -62,6 +63,11 @@ PREVIEW_SIZE = (360, 480)  # height, width in px
 PREVIEW_FPS = 12.5
 MAX_PREVIEWS = 50  # previews cached in memory
 MEANINGS = {"yes": True, "no": False}
+
+
+def _question_in(key: str) -> Question:
+    video, *event = json.loads(key.rpartition("\t")[2])
+    return Question(video, Event(*event))
 
 
 class Asking:
@@ -106,20 +112,29 @@ class Asking:
         self._scanning, self.is_closed = ExitStack(), False
         self._numbers: dict[Question, int] = {}  # ids of the questions sent to the browser
         self._num_read, self._lock = 0, threading.Lock()
-        journal = self._journal = Journal(self.table, "", self._read_by_key, self._restore)
+        journal = self._journal = Journal(
+            self.table, "", self._read_by_key, self._restore, select_restorable=self._omit_replaced
+        )
         self.journal_handlers = journal_handlers(lambda: [journal], self._lock)
         self.film = lru_cache(MAX_PREVIEWS)(self._film)
 
     def _read_by_key(self) -> dict[str, str]:
         return {
-            f"{video}, {when(event)}\t{json.dumps([video, *event])}": "yes" if is_yes else "no"
+            self._key(video, event): "yes" if is_yes else "no"
             for video, (event, is_yes) in read_answers(self.table)
         }
 
+    def _key(self, video: str, event: Event) -> str:
+        identity = size_and_time(self._root / video)
+        return f"{video}, {when(event)}\t{identity}\t{json.dumps([video, *event])}"
+
+    def _omit_replaced(self, answers: dict[str, str]) -> dict[str, str]:
+        """Omit the answers about videos that are gone, or whose name another has taken over."""
+        return {key: text for key, text in answers.items() if key == self._key(*_question_in(key))}
+
     def _restore(self, answers: Mapping[str, str]) -> None:
         for key, answer in answers.items():
-            video, *event = json.loads(key.rpartition("\t")[2])
-            write_answer(self.table, video, Event(*event), MEANINGS.get(answer))
+            write_answer(self.table, *_question_in(key), MEANINGS.get(answer))
 
     def _in_seconds(self, recording: Recording) -> Recording:
         if not recording.counts_frames:

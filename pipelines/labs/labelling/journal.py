@@ -32,6 +32,8 @@ class Journal(NamedTuple):
     write: Callable[[Mapping[str, str]], object]
     prefix: str = ""  # The page shows it before each key.
     absent: str | None = ""  # The value of a key that `read` omits; None if it can't be restored.
+    normalize: Callable[[str], object] = str  # Returns the part of a value that the page edits.
+    select_restorable: Callable[[dict[str, str]], dict[str, str]] = dict
 
     @contextmanager
     def recording(self) -> Iterator[None]:
@@ -47,11 +49,19 @@ class Journal(NamedTuple):
         """Return the saved values that are gone or set back. Any other value is a correction."""
         histories = self._load()
         current = self.read() if histories else {}
-        return {
-            key: history[-1]
-            for key, history in histories.items()
-            if current.get(key, self.absent) in {"", *history} - {history[-1]}
-        }
+        lost, corrected = {}, {}
+        for key, history in histories.items():
+            value, saved = current.get(key, self.absent), history[-1]
+            if value is None or value == saved:
+                continue
+            earlier = [old for old in history if self.normalize(old) != self.normalize(saved)]
+            if not value or self.normalize(value) in map(self.normalize, earlier):
+                lost[key] = saved
+            elif saved:
+                corrected[key] = [*earlier, value]
+        if corrected:  # After a later loss, the correction is what must be restored.
+            self._store(histories | corrected)
+        return self.select_restorable(lost) if lost else {}
 
     def resolve(self, keys: set[str], should_restore: bool) -> None:
         lost = {key: value for key, value in self.find_lost().items() if self.prefix + key in keys}

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from pipelines.features.motion_volume import read_motion
 from pipelines.io.atomic import update_file
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError, listed
+from pipelines.io.file_identity import size_and_time
 from pipelines.labs.annotations.annotation_table import (
     Rows,
     is_generated,
@@ -76,8 +77,8 @@ class ClipFolder:
         record = read_record(root, self.table, path_of_record(root, self.table))
         self._ever_listed = {clip.path for clip in record.clips if clip.is_excluded}
         self.excluded: list[int] = []  # The clips whose rows the user has deleted.
-        # With the size, no label is restored to another video that has taken over a name.
-        self._keys = [f"{path}\t{(root / path).lstat().st_size}" for path in self._paths]
+        # No label may be restored to another video that has taken over a name.
+        self._keys = [f"{path}\t{size_and_time(root / path)}" for path in self._paths]
 
     def open_journal(self, read_labels: Callable[[], Mapping[int, str]]) -> Journal:
         def read() -> dict[str, str]:

@@ -1,9 +1,7 @@
-"""The editor's hidden files: watched intervals, playhead and journal. They affect no result."""
+"""Save the editor's watched intervals and playhead in a hidden file. They affect no result."""
 
-import json
 import time
-from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -19,9 +17,7 @@ from pipelines.io.upgrade.reviews import PROGRESS_MIGRATIONS
 from pipelines.labs.annotations.observed_file import digest_recording
 from pipelines.labs.annotations.search_record import digest_events
 from pipelines.labs.annotations.timed_events import NOTHING
-from pipelines.labs.labelling.journal import Journal
 from pipelines.labs.labelling.playlist import PlaylistItem
-from pipelines.labs.studies.event_labels import Entry
 
 
 class Interval(msgspec.Struct):
@@ -75,29 +71,6 @@ def _digest_content(item: PlaylistItem) -> str:
     events = [event for event in item.table.read(item.path) if event.label != NOTHING]
     content = [digest_recording(item.path), sorted(item.subjects), digest_events("", events)]
     return digest_of(ascii(content).encode())
-
-
-def open_journal(item: PlaylistItem) -> Journal:
-    """Key rows by their start, so that another end, class or animal counts as a correction."""
-
-    def key_of(entry: Entry) -> str:
-        return f"{entry.event.start:.3f} s"
-
-    def read() -> dict[str, str]:
-        rows = defaultdict(list)
-        for entry in item.table.list_entries(item.path):
-            cells = {name: text for name, text in sorted(entry.cells.items()) if text}
-            rows[key_of(entry)].append(json.dumps([*entry.event, cells]))
-        return {key: "\n".join(sorted(lines)) for key, lines in rows.items()}
-
-    def write(lost: Mapping[str, str]) -> None:
-        removed = [entry for entry in item.table.list_entries(item.path) if key_of(entry) in lost]
-        added = [Entry(*json.loads(line)) for text in lost.values() for line in text.splitlines()]
-        item.table.edit(item.path, removed, added)
-
-    return Journal(
-        item.table.path, _name(item), read, write, f"{item.alias or item.path.as_posix()} at "
-    )
 
 
 def progress_path(table: Path) -> Path:

@@ -61,6 +61,21 @@ def answer(page, key):
 
 
 @pytest.mark.slow
+def test_an_answer_is_not_restored_to_a_video_that_took_over_the_name(args):
+    asking = prepare(*args)
+    asking.scan()
+    asking.state()
+    asking.answer(0, "yes")
+    list_lost = ask_handlers(asking)["GET lost"]
+    asking.table.unlink()
+    assert len(list_lost().json) == 1
+
+    write_recording(Path(args[1].root, asking.question(0)[0]), 1, 2)
+
+    assert list_lost().json == []
+
+
+@pytest.mark.slow
 def test_answers_about_unannotated_video_become_training_data(args, served):
     Path(args[1].root, "broken.avi").write_text("no video")
     asking = prepare(*args)

@@ -360,7 +360,8 @@ def test_missing_things_are_explained(labelling, table, open_page):
     assert "zebra" in page.inner_text("#empty")
 
     table.unlink()
-    assert "deleted" in page.inner_text("#trouble:visible")
+    # Until the next poll, the banner may still be about the renamed clip.
+    page.wait_for_selector(f"#trouble:has-text('{table.name} was deleted')")
 
 
 def test_a_corrected_test_clip_stays_one(table, open_page):

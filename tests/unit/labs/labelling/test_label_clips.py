@@ -15,6 +15,7 @@ import pytest
 from werkzeug.exceptions import BadRequest
 
 from pipelines.io.errors import ConfigError, OutdatedEditError
+from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.labelling.label_clips import (
     MAX_OPEN_CLIPS,
@@ -25,6 +26,7 @@ from pipelines.labs.labelling.label_clips import (
 )
 from pipelines.labs.labelling.labelled_clips import ClipFolder
 from pipelines.labs.labelling.playlist import open_annotations
+from pipelines.labs.studies.event_labels import Entry
 from pipelines.settings.datasets import CsvOptions
 from tests.films import write_film
 from tests.unit.labs.labelling.conftest import WORD, write_clip
@@ -342,9 +344,13 @@ def test_labels_hide_no_events_that_another_program_has_written(tmp_path):
         write_clip(tmp_path / name, "down", 5)
     (tmp_path / "found.csv").write_text("video,start,end,label\nday1.avi,1,2,sit\n")
     (tmp_path / "annotations.csv").write_text("video,start,end,label\nday2.avi,0,4,walk\n")
-    open_annotations(tmp_path / "day2.avi", CsvOptions(root=str(tmp_path)))
-    with pytest.raises(ConfigError):
-        open_annotations(tmp_path / "day1.avi", CsvOptions(root=str(tmp_path)))
+    options = CsvOptions(root=str(tmp_path))
+    (item,) = open_annotations(tmp_path / "day1.avi", options).items
+
+    item.table.edit(item.path, [], [Entry(3, 4, "walk")])
+
+    day1, _ = annotated_recordings(options)
+    assert sorted(event[:3] for event in day1.events) == [(1, 2, "sit"), (3, 4, "walk")]
 
 
 @pytest.mark.slow

@@ -21,10 +21,11 @@ from pipelines.video.probe_videos import probe_file
 from pipelines.video.probed_files import ProbedFile
 
 COLUMNS = ("video", "duplicate_of", "cluster", "outlier_score", "x", "y", "remark")
-BLACK, MOTIONLESS, NEARLY_STILL = "black", "motionless", "nearly still"
+BLACK, MOTIONLESS, NEARLY_STILL = STILL_REMARKS = "black", "motionless", "nearly still"
 # Frames are compared at this size (height, width) and rate, after a blur that removes noise.
 FRAME_SIZE, FPS, BLUR_PX = (120, 160), 5.0, 3
-MAX_BLACK, MAX_STILL_CHANGE = 16, 6  # in grey levels
+# In grey levels. The features see motion in a compressed frozen frame, but also in a faint subject.
+MAX_BLACK, MAX_STILL_CHANGE, MAX_FROZEN_CHANGE = 16, 6, 3
 
 
 def inspect_collection(
@@ -57,7 +58,8 @@ def inspect_collection(
     videos["duplicate_of"] = videos["video"].iloc[videos["original"]].array
     videos["duplicate_of"] = videos["duplicate_of"].where(is_copy, "")
     # Copies would hide an outlier, and attract a cluster. They get the values of their originals.
-    is_placed = ~is_copy & (rows != NO_ROW) & ~(lacks_motion & (by == "motion"))
+    is_still = videos["remark"].isin(STILL_REMARKS) | lacks_motion
+    is_placed = ~is_copy & (rows != NO_ROW) & ~(is_still & (by == "motion"))
     if not is_placed.any():
         needed = "that move" if by == "motion" else "with up-to-date features"
         raise ConfigError(f"expected videos {needed}, found none of {len(videos)}")
@@ -68,13 +70,14 @@ def inspect_collection(
 
 def _describe_frames(path: Path, may_be_still: bool) -> str:
     """Return `BLACK`, `MOTIONLESS` or "". Decoding stops as soon as both are ruled out."""
-    first, is_black, is_still = None, True, may_be_still
+    first, is_black, is_still = None, True, True
+    max_change = MAX_STILL_CHANGE if may_be_still else MAX_FROZEN_CHANGE
     with VideoReader(path, FRAME_SIZE, FPS, min_frames=1) as reader:
         for _, frame in reader.deferred():
             grey = cv2.blur(frame.grey(FRAME_SIZE), (BLUR_PX, BLUR_PX))
             first = grey if first is None else first
             is_black &= int(grey.max()) <= MAX_BLACK
-            is_still &= int(cv2.absdiff(grey, first).max()) <= MAX_STILL_CHANGE
+            is_still &= int(cv2.absdiff(grey, first).max()) <= max_change
             if not (is_black or is_still):
                 return ""
     return BLACK if is_black else MOTIONLESS

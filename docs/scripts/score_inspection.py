@@ -7,7 +7,8 @@ class is in its FOLDER's annotations.csv, or else the name of its subfolder.
 These tables are written to docs/scores/:
 
 - inspect_copies.csv: each planted copy, and each other video that was reported as a copy;
-- inspect_outliers.csv: for each pair of sets, how many planted clips are among the worst outliers;
+- inspect_outliers.csv: for each pair of sets, in how many of ten draws at least four of five
+  planted clips are among the ten worst outliers;
 - inspect_clusters.csv: the adjusted mutual information of the clusters with the classes.
 """
 
@@ -23,7 +24,7 @@ from sklearn.metrics import adjusted_mutual_info_score
 
 from pipelines.features.builtin import Builtin
 from pipelines.features.inspection.collection import Collection
-from pipelines.features.inspection.findings import inspect_collection
+from pipelines.features.inspection.findings import STILL_REMARKS, inspect_collection
 from pipelines.features.inspection.geometry import outlier_scores
 from pipelines.features.library_threads import single_threaded
 from pipelines.video.video_paths import list_videos
@@ -31,7 +32,8 @@ from pipelines.video.video_paths import list_videos
 SCORES = Path(__file__).resolve().parents[1] / "scores"
 # The half that clusters each labelled set.
 HALVES = {"ut_interaction": "motion", "nine_classes": "appearance", "yoga": "motion"}
-NUM_HOSTS, NUM_PLANTED, NUM_WORST = 200, 5, 10
+NUM_HOSTS, NUM_PLANTED, NUM_WORST, MIN_FOUND = 200, 5, 10, 4
+SEEDS = range(1000, 1010)
 NUM_COPIES = 50
 EDITS = ("re-encoded", "scaled", "trimmed", "scaled and trimmed")
 
@@ -99,11 +101,12 @@ def read_classes(folder: Path, videos: list[str]) -> list[str]:
     return [labels[Path(video).relative_to(folder).as_posix()] for video in videos]
 
 
-def count_outliers(hosts: np.ndarray, guests: np.ndarray) -> int:
-    """Plant random guests among random hosts; return how many are among the worst outliers."""
-    rng = np.random.default_rng(0)
+def finds_outliers(hosts: np.ndarray, guests: np.ndarray, by: str | None, seed: int) -> bool:
+    """Plant random guests among random hosts; return whether most are among the worst outliers."""
+    rng = np.random.default_rng(seed)
     vectors = np.vstack([rng.permutation(guests)[:NUM_PLANTED], rng.permutation(hosts)[:NUM_HOSTS]])
-    return int((np.argsort(-outlier_scores(vectors))[:NUM_WORST] < NUM_PLANTED).sum())
+    scores = outlier_scores(Builtin().description.half_of(vectors, by))
+    return bool((np.argsort(-scores)[:NUM_WORST] < NUM_PLANTED).sum() >= MIN_FOUND)
 
 
 def main(work: Path, folders: dict[str, Path]) -> None:
@@ -119,20 +122,26 @@ def main(work: Path, folders: dict[str, Path]) -> None:
             assigned = table.set_index("video")["cluster"][videos].fillna(0)
             clusters.append((name, by, round(adjusted_mutual_info_score(classes, assigned), 3)))
         features = pd.read_parquet(stem.with_suffix(".parquet")).set_index("video")
-        vectors[name] = np.stack(features["embedding"][videos].tolist())
+        # The report shows still videos as faults, and not as outliers.
+        is_still = table.set_index("video")["remark"][videos].isin(STILL_REMARKS).to_numpy()
+        vectors[name] = np.stack(features["embedding"][videos].tolist())[~is_still]
     outliers = [
         (
             hosts,
             min(NUM_HOSTS, len(vectors[hosts])),
             guests,
-            count_outliers(vectors[hosts], vectors[guests]),
+            by or "both",
+            sum(finds_outliers(vectors[hosts], vectors[guests], by, seed) for seed in SEEDS),
         )
+        for by in (None, "appearance")
         for hosts, guests in permutations(vectors, 2)
     ]
     tables = {
         "copies": pd.concat(copies),
         "clusters": pd.DataFrame(clusters, columns=["dataset", "by", "ami"]),
-        "outliers": pd.DataFrame(outliers, columns=["hosts", "num_hosts", "planted", "num_found"]),
+        "outliers": pd.DataFrame(
+            outliers, columns=["hosts", "num_hosts", "planted", "by", "num_draws_found"]
+        ),
     }
     for name, scores in tables.items():
         scores.to_csv(SCORES / f"inspect_{name}.csv", index=False)

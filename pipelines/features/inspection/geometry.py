@@ -66,9 +66,13 @@ def _largest(scores: FloatArray, count: int) -> IntArray:
 
 
 def outlier_scores(vectors: FloatArray) -> FloatArray:
-    """Return each vector's mean cosine distance to its nearest neighbours."""
-    _, similarities = nearest_neighbours(vectors, NUM_OUTLIER_NEIGHBOURS)
-    return np.ma.masked_invalid(1 - similarities).mean(axis=1).filled(0).clip(0)
+    """Return each vector's cosine distance to its k-th nearest neighbour.
+
+    Unlike the mean distance to all k, this is not lowered by a few similar outliers.
+    """
+    k = min(NUM_OUTLIER_NEIGHBOURS, (len(vectors) + 1) // 2)
+    _, similarities = nearest_neighbours(vectors, k)
+    return np.nan_to_num(1 - similarities[:, -1], posinf=0).clip(0)
 
 
 def principal_components(vectors: FloatArray) -> FloatArray:

@@ -8,7 +8,7 @@ from typing import Any
 
 import pandas as pd
 
-from pipelines.features.inspection.findings import COLUMNS
+from pipelines.features.inspection.findings import COLUMNS, STILL_REMARKS
 from pipelines.features.inspection.geometry import SEED
 from pipelines.features.reports.clips import encoded, rendered
 from pipelines.features.reports.short_paths import SharedPaths
@@ -96,6 +96,7 @@ def _render(findings: pd.DataFrame, by: str | None) -> bytes:
     copies = copies.sort_values(["group_size", "is_copy"], ascending=[False, True])
     groups = [*copies.groupby("original", sort=False)]
     clusters = [*distinct.sort_values("distance").groupby("cluster")]
+    moving = distinct[~distinct["remark"].isin(STILL_REMARKS)]  # The others are shown as faults.
     landmarks = distinct[distinct["is_landmark"].astype(bool)]
     content = {
         "title": TITLE,
@@ -103,7 +104,7 @@ def _render(findings: pd.DataFrame, by: str | None) -> bytes:
         "by": by,
         "shape": f"{PREVIEW_SIZE[1]} / {PREVIEW_SIZE[0]}",
         "totals": {"groups": len(groups), "clusters": len(clusters), "points": len(distinct)},
-        "outliers": previews.figures(distinct.nlargest(NUM_OUTLIERS, "outlier_score")),
+        "outliers": previews.figures(moving.nlargest(NUM_OUTLIERS, "outlier_score")),
         "median_score": distinct["outlier_score"].median(),
         "faults": previews.sections(videos.groupby(_fault_kinds(videos)), NUM_FAULTS),
         "clusters": previews.sections(clusters[:NUM_CLUSTERS], NUM_MEMBERS),

@@ -12,6 +12,7 @@ import pytest
 from pipelines import inspect_videos
 from pipelines.features.builtin import Builtin
 from pipelines.features.inspection import report
+from pipelines.features.inspection.collection import Collection
 from pipelines.io.errors import ConfigError, PipelineError
 from tests.browser import browser_page
 from tests.footage import converted, footage, trial, write, write_h264
@@ -51,6 +52,30 @@ def test_each_video_gets_its_original_and_remark():
     written = pd.read_csv("inspect.csv")
     assert [*written] == ["video", "duplicate_of", "cluster", "outlier_score", "x", "y", "remark"]
     np.testing.assert_array_equal(written["outlier_score"], table["outlier_score"])
+
+
+def test_a_frozen_frame_is_motionless_despite_its_features_but_a_faint_subject_is_not(monkeypatch):
+    monkeypatch.setattr(Collection, "lacks_motion", lambda _, rows: np.zeros(len(rows), bool))
+    write_h264(Path("videos/frozen.mp4"), trial(0, 12, "still"), crf=26)
+    faint = np.full((30, 240, 320), 150, "u1")
+    for step, frame in enumerate(faint):
+        frame[100:112, 6 * step : 6 * step + 12] -= 5
+    write_h264(Path("videos/faint.mp4"), faint, crf=1)
+
+    table = inspected("videos", by="motion")
+
+    assert table["remark"][table["remark"] != ""].to_dict() == {"videos/frozen.mp4": "motionless"}
+    assert table.index[table["cluster"].isna()].tolist() == ["videos/frozen.mp4"]
+
+
+def test_a_fault_is_not_shown_again_as_an_outlier():
+    write(Path("videos/black.avi"), [np.zeros((72, 96, 3), "u1")] * 20)
+
+    inspect_videos("videos")
+
+    section = Path("inspect.html").read_text("utf-8").split('<h2 id="outliers">')[1].split("<h2")[0]
+    assert "0.avi" in section
+    assert "black.avi" not in section
 
 
 def test_a_second_run_embeds_only_what_is_new_and_lists_only_what_is_given(monkeypatch):

@@ -32,10 +32,20 @@ def test_neighbours_are_those_of_a_full_search(monkeypatch, only_earlier, cell_s
     assert np.isinf(similarities[np.isinf(expected)]).all()
 
 
-def test_five_similar_outliers_do_not_hide_each_other():
-    scores = geometry.outlier_scores(np.vstack([blobs(1, 5, seed=1), blobs(4, 30)]))
+def test_five_similar_outliers_do_not_hide_each_other_among_varied_videos():
+    varied = normalize(np.random.default_rng(0).normal(size=(120, 32)) + 1)
+    outliers = normalize(blobs(1, 5, seed=1) * 0.1 + np.where(np.arange(32) < 21, 1, -1))
+
+    scores = geometry.outlier_scores(np.vstack([outliers, varied]).astype(np.float32))
 
     assert sorted(np.argsort(-scores)[:5]) == [*range(5)]
+
+
+def test_an_outlier_among_few_videos_does_not_raise_the_other_scores():
+    scores = geometry.outlier_scores(np.vstack([blobs(1, 1, seed=1), blobs(1, 4)]))
+
+    assert scores[0] > 5 * scores[1:].max()
+    assert geometry.outlier_scores(blobs(1, 1)).tolist() == [0]
 
 
 @pytest.mark.parametrize("num_blobs", [2, 5])

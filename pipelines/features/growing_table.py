@@ -24,6 +24,7 @@ from pipelines.features.table_store import (
     Batch,
     FeatureTable,
     as_batch,
+    as_path,
     as_text,
     has_embeddings,
     table_schema,
@@ -125,7 +126,7 @@ class GrowingTable:
             return True
         file, stored, *_ = sources[0]
         if sources[0][3] != location:  # If the video was renamed, its rows follow it.
-            gone = (old for *_, name, old in sources if old and not Path(name).exists())
+            gone = (old for *_, name, old in sources if old and not Path(as_path(name)).exists())
             self._release(next(gone, ""))
         self._release(location)
         self._index.execute(_INSERT, [file, stored, *version, as_text(video), location])

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -288,3 +289,9 @@ def _advise_former_model(metadata: Mapping[str, str]) -> str:
 def as_text(path: str) -> str:
     """Return a path with forward slashes, and with escapes for undecodable bytes."""
     return os.fsencode(slashed(path)).decode(errors="backslashreplace")
+
+
+def as_path(text: str) -> str:
+    """Undo the escapes of `as_text`, unless a file has them in its name."""
+    path = re.sub(r"\\x([89a-f][0-9a-f])", lambda byte: chr(0xDC00 + int(byte[1], 16)), text)
+    return text if path == text or Path(text).exists() else path

@@ -11,7 +11,7 @@ from pipelines.features.embed_videos import Request, embed_into
 from pipelines.features.encoder import Encoder
 from pipelines.features.growing_table import GrowingTable
 from pipelines.features.inspection.geometry import SEED, sample
-from pipelines.features.table_store import FeatureTable, as_text, vectors_of
+from pipelines.features.table_store import FeatureTable, as_path, as_text, vectors_of
 from pipelines.io.arrays import BoolArray, FloatArray, IntArray
 from pipelines.io.errors import ConfigError, MachineError, PipelineError
 from pipelines.video.video_paths import locator
@@ -112,5 +112,5 @@ def _list_rows(table: FeatureTable) -> Iterator[tuple[str, str, Version]]:
             )
         for row in batch.to_pylist():
             version = Version(row["digest"], row["status"])
-            path = table.path_of(row["video"], version)
+            path = as_path(table.path_of(row["video"], version))
             yield as_text(locate(path)), path, version

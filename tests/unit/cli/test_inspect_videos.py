@@ -114,11 +114,11 @@ def test_names_that_are_not_utf8_get_their_rows():
     shutil.copy("videos/a\udcff.avi", "videos/z.avi")
     Path("videos/bad\udcfe.avi").write_bytes(b"no video")
 
-    inspect_videos("videos")
-    table = inspected("videos")
+    for source, num_rows in ("videos", 6), ("videos", 6), ("inspect.parquet", 5):
+        table = inspected(source)
 
-    assert table["duplicate_of"][r"videos/a\xff.avi"] == "videos/z.avi"
-    assert len(pd.read_csv("inspect.csv")) == 6
+        assert table["duplicate_of"][r"videos/a\xff.avi"] == "videos/z.avi"
+        assert len(pd.read_csv("inspect.csv")) == num_rows
 
 
 def test_an_edited_table_is_not_overwritten():

@@ -101,11 +101,12 @@ def read_classes(folder: Path, videos: list[str]) -> list[str]:
     return [labels[Path(video).relative_to(folder).as_posix()] for video in videos]
 
 
-def finds_outliers(hosts: np.ndarray, guests: np.ndarray, by: str | None, seed: int) -> bool:
+def finds_outliers(hosts: np.ndarray, guests: np.ndarray, seed: int) -> bool:
     """Plant random guests among random hosts; return whether most are among the worst outliers."""
     rng = np.random.default_rng(seed)
-    vectors = np.vstack([rng.permutation(guests)[:NUM_PLANTED], rng.permutation(hosts)[:NUM_HOSTS]])
-    scores = outlier_scores(Builtin().description.half_of(vectors, by))
+    planted = guests[rng.permutation(len(guests))[:NUM_PLANTED]]
+    vectors = np.vstack([planted, hosts[rng.permutation(len(hosts))[:NUM_HOSTS]]])
+    scores = outlier_scores(vectors)
     return bool((np.argsort(-scores)[:NUM_WORST] < NUM_PLANTED).sum() >= MIN_FOUND)
 
 
@@ -125,15 +126,17 @@ def main(work: Path, folders: dict[str, Path]) -> None:
         # The report shows still videos as faults, and not as outliers.
         is_still = table.set_index("video")["remark"][videos].isin(STILL_REMARKS).to_numpy()
         vectors[name] = np.stack(features["embedding"][videos].tolist())[~is_still]
+    half_of = Builtin().description.half_of
     outliers = [
         (
             hosts,
             min(NUM_HOSTS, len(vectors[hosts])),
             guests,
             by or "both",
-            sum(finds_outliers(vectors[hosts], vectors[guests], by, seed) for seed in SEEDS),
+            sum(finds_outliers(halves[hosts], halves[guests], seed) for seed in SEEDS),
         )
         for by in (None, "appearance")
+        for halves in [{name: half_of(whole, by) for name, whole in vectors.items()}]
         for hosts, guests in permutations(vectors, 2)
     ]
     tables = {

@@ -24,8 +24,7 @@ COLUMNS = ("video", "duplicate_of", "cluster", "outlier_score", "x", "y", "remar
 BLACK, MOTIONLESS, NEARLY_STILL = STILL_REMARKS = "black", "motionless", "nearly still"
 # Frames are compared at this size (height, width) and rate, after a blur that removes noise.
 FRAME_SIZE, FPS, BLUR_PX = (120, 160), 5.0, 3
-# In grey levels. The features see motion in a compressed frozen frame, but also in a faint subject.
-MAX_BLACK, MAX_STILL_CHANGE, MAX_FROZEN_CHANGE = 16, 6, 3
+MAX_BLACK, MAX_STILL_CHANGE, MAX_FROZEN_CHANGE = 16, 6, 3  # in grey levels
 
 
 def inspect_collection(
@@ -71,7 +70,7 @@ def inspect_collection(
 def _describe_frames(path: Path, may_be_still: bool) -> str:
     """Return `BLACK`, `MOTIONLESS` or "". Decoding stops as soon as both are ruled out."""
     first, is_black, is_still = None, True, True
-    max_change = MAX_STILL_CHANGE if may_be_still else MAX_FROZEN_CHANGE
+    max_change = MAX_STILL_CHANGE if may_be_still else MAX_FROZEN_CHANGE  # spares faint subjects
     with VideoReader(path, FRAME_SIZE, FPS, min_frames=1) as reader:
         for _, frame in reader.deferred():
             grey = cv2.blur(frame.grey(FRAME_SIZE), (BLUR_PX, BLUR_PX))

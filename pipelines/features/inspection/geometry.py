@@ -17,7 +17,7 @@ from pipelines.io.arrays import FloatArray, IntArray
 SEED = 0
 # The index has a cell for each `CELL_SIZE` vectors, of which a query searches the nearest few.
 CELL_SIZE, NUM_SEARCHED_CELLS, BLOCK_SIZE = 300, 16, 500
-NUM_OUTLIER_NEIGHBOURS = 10
+NUM_OUTLIER_NEIGHBOURS = 10  # Up to this many similar outliers don't hide each other.
 NUM_COMPONENTS = 20
 CLUSTER_COUNTS = (2, 3, 4, 5, 6, 8, 10, 12, 16, 20, 24)
 NUM_SAMPLES = 1000  # for choosing the number of clusters, and for t-SNE
@@ -66,10 +66,7 @@ def _largest(scores: FloatArray, count: int) -> IntArray:
 
 
 def outlier_scores(vectors: FloatArray) -> FloatArray:
-    """Return each vector's cosine distance to its k-th nearest neighbour.
-
-    Unlike the mean distance to all k, this is not lowered by a few similar outliers.
-    """
+    """Return each vector's cosine distance to its k-th nearest neighbour."""
     k = min(NUM_OUTLIER_NEIGHBOURS, (len(vectors) + 1) // 2)
     _, similarities = nearest_neighbours(vectors, k)
     return np.nan_to_num(1 - similarities[:, -1], posinf=0).clip(0)

@@ -51,7 +51,7 @@ class Collection(NamedTuple):
             errors = embed_into(output, paths)
             output.merge()
         for error in errors.values():
-            if isinstance(error, MachineError):  # That is no fault of the video.
+            if isinstance(error, MachineError):  # Such as a full disk; the video is not at fault.
                 raise error
         if len(errors) == len(paths):
             raise PipelineError(f"none of {len(paths)} videos can be used: {errors[paths[0]]}")

@@ -16,10 +16,10 @@ from pipelines.labs.annotations.columns import EVENT_COLUMNS, event_columns
 from pipelines.labs.annotations.observation import StudyRecording
 from pipelines.labs.annotations.observed_file import Miss
 from pipelines.labs.datasets.csv_adapter import annotated, table_path
-from pipelines.labs.studies.annotation_files import READ, USUAL_TABLE
+from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.studies.copied_rows import list_copied_rows
 from pipelines.labs.studies.event_labels import EventTable, is_blank_clip_table
-from pipelines.labs.studies.study_file import StudyFile, store_answers
+from pipelines.labs.studies.study_file import OpenQuestionsError, StudyFile, store_answers
 from pipelines.labs.studies.study_scope import (
     NOT_ANNOTATED,
     find_tables_above,
@@ -82,7 +82,7 @@ def open_annotations(path: Path, options: CsvOptions) -> Playlist:
         raise ConfigError(f"{path}: expected videos or track files, found none")
     root, is_usual = Path(options.root), options.annotations == USUAL_TABLE
     if is_usual and not annotated(options).recordings and (above := find_tables_above(root)):
-        store_answers(StudyFile(root).path, dict.fromkeys(above, READ))
+        raise OpenQuestionsError(StudyFile(root).path, above)
     dataset, answers = annotated(options), StudyFile(root)
     events = [event for recording in dataset.recordings for event in recording.events]
     classes = {event.label for event in events}

@@ -46,6 +46,7 @@ from pipelines.labs.observations.subjects import (
     add_subjects,
     find_markers,
     find_subjectless,
+    name_subjectless,
     report_marker_subjects,
     score_animals,
 )
@@ -233,6 +234,12 @@ def read_pairs(
                 recordings.append((both[0].name, placed))
             else:
                 skipped[both[0].name] = _NO_LENGTH.format(option("videos"))
+        markers = find_markers([side for _, sides in recordings for side in sides])
+        for _, sides in recordings:
+            sides[:] = [
+                [*name_subjectless(side, markers, study.answers)]
+                for side, study in zip(sides, studies, strict=True)
+            ]
         for study in studies:
             placed_names = {part.video for _, sides in recordings for part in chain(*sides)}
             study.answers.check_answered(placed_names | {one.name for one in chain(*partners)})

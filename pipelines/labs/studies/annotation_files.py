@@ -23,6 +23,7 @@ from pipelines.video.video_names import matching_names
 
 USUAL_TABLE = CsvOptions(root=".").annotations
 READ, IGNORE = "read", "ignore"
+SKIP_UNREADABLE = "skip_unreadable"  # Unlike `ignore`, it ends when the file is repaired.
 # The columns of the tables of `motion budget --tables`, which are never read as annotations.
 TABLE_COLUMNS = ("source", "video", "subject", "label", "start", "end")
 
@@ -73,8 +74,8 @@ def read_files(
     readings, unread, invalid = {}, {}, []
 
     def ask(file: Path, problem: str) -> None:
-        text = f"{problem}\nCorrect that, or ignore the file if it has no events of the study."
-        ask_about_file(file, text, answers, not is_training, choices=(IGNORE,))
+        text = f"{problem}\nCorrect that, or skip the file if it has no events of the study."
+        ask_about_file(file, text, answers, not is_training, choices=(SKIP_UNREADABLE,))
 
     for file in (path for path in paths if answers.get("files", answers.name(path)) != IGNORE):
         try:

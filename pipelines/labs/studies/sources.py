@@ -6,7 +6,7 @@ events count once, and any other difference is a question (docs/studies.md).
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from itertools import combinations
+from itertools import combinations, permutations, starmap
 from pathlib import Path
 
 from pipelines.io.errors import option
@@ -64,8 +64,16 @@ def digest_source(source: Observation, splits_modifiers: bool) -> str:
     return digest_of(ascii([rows, [f"{a:.3f} {b:.3f}" for a, b in source.intervals]]).encode())[:12]
 
 
-def drop_replaced(sources: Observations) -> list[Observation]:
+def drop_replaced(
+    sources: Observations, answers: StudyFile, is_selected: Callable[[Observation], bool]
+) -> list[Observation]:
     """Drop the sources whose rows the editor has copied to its table, unless they have changed."""
+
+    def is_selected_loser(source: Observation, other: Observation) -> bool:
+        question, names = _make_question(source, other, answers)
+        is_loser = answers.ask(question, is_needed=False) == names[1]
+        return is_loser and is_selected(source) > is_selected(other)
+
     remaining = [*sources]
     for table in sources:
         replaced = [
@@ -73,7 +81,12 @@ def drop_replaced(sources: Observations) -> list[Observation]:
             for source in remaining
             if source.digest in table.replaces.values() and source.file != table.file
         ]
-        if replaced and table in remaining:
+        if not (replaced and table in remaining):
+            continue
+        if any(starmap(is_selected_loser, permutations(replaced, 2))):
+            # The user has given a second observer's folder, but the table copies the first's rows.
+            remaining.remove(table)
+        else:
             remaining[remaining.index(table)] = _inherit(table, replaced[-1])
             remaining = [source for source in remaining if source not in replaced]
     return remaining
@@ -153,7 +166,23 @@ def _make_question(
     if changed:
         item += f" ({changed[0].digest})"
         text = "A source has changed since the editor copied its rows. Which counts?"
+    elif answers.get("several_sources", item) == ADD and _have_overlapping_bouts(first, second):
+        # That answer may be from before one of the files got corrections.
+        item += " (overlapping bouts)"
+        text = "These added sources have overlapping bouts in some videos. Which counts there?"
     return Question("several_sources", item, text, (ADD, *sorted(names)), first.video), names
+
+
+def _have_overlapping_bouts(first: Observation, second: Observation) -> bool:
+    """Return whether both have a bout of one animal and class, but not at the same times."""
+    tolerance = _find_tolerance(first, second)
+    return any(
+        min(bout.end, other.end) - max(bout.start, other.start) > tolerance
+        and not _are_close(bout[:2], other[:2], tolerance)
+        for bout in first.events
+        for other in second.events
+        if bout[2:] == other[2:] and bout.label != NOTHING
+    )
 
 
 def list_classes(source: Observation, other: Observation, classes: SeriesClasses) -> set[str]:

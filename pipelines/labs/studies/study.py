@@ -66,6 +66,7 @@ from pipelines.labs.studies.study_scope import (
     add_unannotated,
     ask_if_replaced,
     drop_named,
+    find_contradicted,
     is_below,
     list_videos,
     read_outside,
@@ -89,6 +90,7 @@ class StudySource(NamedTuple):
     variables: Path | None = None  # The table of variables, which must not be read as events.
     is_alone: bool = False  # Whether to leave out the study's files outside the folder `path`.
     other_side: Path | None = None  # In a comparison: the file or folder of the other observer.
+    is_fully_marked: bool = False  # Only for training: whether an empty file means background.
 
 
 class Study(NamedTuple):
@@ -248,6 +250,8 @@ def _assemble(
     observations = drop_searches_with_review(observations)
     # A comparison needs no sidecar, since it lists the recordings that one side lacks.
     _check_sidecars([] if compared else observations, answers, bool(source.dataset))
+    contradicted = find_contradicted(observations, answers, not source.dataset)
+    observations = [part for part in observations if part.video not in contradicted]
     if source.dataset:
         observations = [*_drop_unreviewed(observations, assumptions)]
     for steps in STUDY_STEPS:
@@ -259,10 +263,19 @@ def _assemble(
     is_budget = not (source.dataset or compared)
     if is_budget and source.path.is_file():
         ask_if_replaced(source.path, observations, answers)
-    if not compared:
-        unnamed = _list_unnamed(source, observations, matches, readings, answers)
-        paths |= {path.as_posix(): path for path in unnamed}
-        observations = [*add_unannotated(observations, unnamed, answers, is_budget, assumptions)]
+    unnamed = {*map(Path, contradicted)}
+    if not compared or _owns_answers(source, answers, compared):
+        unnamed |= _list_unnamed(source, observations, matches, readings, answers)
+    paths |= {path.as_posix(): path for path in unnamed}
+    # A file may be empty only in the selected tiers.
+    asks_about_templates = is_budget or (
+        (source.is_fully_marked or not source.dataset) and not source.selection.tiers
+    )
+    observations = [
+        *add_unannotated(
+            observations, unnamed, answers, is_budget, asks_about_templates, assumptions
+        )
+    ]
 
     def is_selected(part: Observation) -> bool:
         return part.file in inside and not is_below(part.video, source.path)
@@ -273,6 +286,15 @@ def _assemble(
     return Study(
         recordings, assumptions, skipped, missing, unread, files.invalid, matches.index, answers
     )
+
+
+def _owns_answers(
+    source: StudySource, answers: StudyFile, compared: Sequence[Observations]
+) -> bool:
+    """Return whether `no_events` is about this side of a comparison, not a second observer."""
+    has_model = any(part.is_predicted for part in chain(*compared))
+    is_elsewhere = source.other_side and not is_below(source.other_side, answers.folder)
+    return bool(answers.paths and (has_model or is_elsewhere))
 
 
 def _drop_doubtful(
@@ -477,7 +499,17 @@ def _select(observations: Observations, source: StudySource) -> Observations:
         selected_names.update(fitting)
     if not selected_names:
         return observations
-    return [observation for observation in observations if observation.name in selected_names]
+    digests = defaultdict[tuple[str, bool], set[str]](set)
+    for part in (part for part in observations if part.name):
+        digests[part.video, part.name in selected_names].add(part.digest)
+
+    def is_corrected_copy(part: Observation) -> bool:
+        replaced = {*part.replaces.values()}
+        return bool(replaced & digests[part.video, True]) and not (
+            replaced & digests[part.video, False]
+        )
+
+    return [part for part in observations if part.name in selected_names or is_corrected_copy(part)]
 
 
 def _report_files(readings: Readings, unread: Mapping[Path, Unread]) -> Iterator[Assumption]:

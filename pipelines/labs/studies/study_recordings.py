@@ -59,7 +59,7 @@ def combine_files(
         by_video[part.video].append(part)
     recordings = {}
     for name, sources in sorted(by_video.items()):
-        current = drop_earlier_rounds(drop_replaced(sources))
+        current = drop_earlier_rounds(drop_replaced(sources, answers, is_selected))
         (aligned,) = reconcile([_to_one_unit(current, paths.get(name), assumptions)], assumptions)
         declared = [_declare_classes(part, classes[part.series]) for part in aligned]
         counted = combine_sources(declared, classes, answers, is_selected)

@@ -23,7 +23,7 @@ from pipelines.labs.studies.annotation_files import (
     list_files,
     read_files,
 )
-from pipelines.labs.studies.study_file import Question, StudyFile
+from pipelines.labs.studies.study_file import STUDY_FILE, Question, StudyFile
 from pipelines.labs.studies.study_videos import Mention, RecordingIndex, VideoMatcher, locate
 from pipelines.labs.tracks.track_files import without_track_files
 from pipelines.video.video_files import find_video_files
@@ -111,11 +111,28 @@ def make_video_question(video: Path | str, answers: StudyFile) -> Question:
     return Question("videos_without_annotations", answers.name(video), text, choices, str(video))
 
 
+def find_contradicted(observations: Observations, answers: StudyFile, is_needed: bool) -> set[str]:
+    """Return the videos that have only a model's detections, but where `no_events` still counts."""
+    annotated = {part.video for part in observations if part.review or not part.is_unedited}
+    if all(part.is_detected for part in observations):
+        return set()
+    videos = set()
+    for part in (part for part in observations if part.video not in annotated):
+        if answers.ask(make_video_question(part.video, answers), is_needed=False) == NO_EVENTS:
+            text = "A model has searched videos that you said have no events. Which counts?"
+            names = part.series, STUDY_FILE
+            question = Question("several_sources", " + ".join(names), text, names, part.video)
+            if not is_needed or answers.ask(question) == STUDY_FILE:
+                videos.add(part.video)
+    return videos
+
+
 def add_unannotated(
     observations: Observations,
     videos: Collection[Path],
     answers: StudyFile,
     is_needed: bool,
+    asks_about_templates: bool,
     assumptions: list[Assumption],
 ) -> Iterator[Observation]:
     """Ask about `videos`, which no file names, and about ELAN templates that nobody filled in."""
@@ -123,7 +140,8 @@ def add_unannotated(
     blank = {part.video for part in observations} - coded
     left_out = set()
     for video in sorted({*blank, *(path.as_posix() for path in videos)}):
-        answer = answers.ask(make_video_question(video, answers), is_needed)
+        is_asked = asks_about_templates if video in blank else is_needed
+        answer = answers.ask(make_video_question(video, answers), is_asked)
         if answer == NO_EVENTS:
             file = answers.paths[-1]
             yield Observation(video, [Event(*ALWAYS, NOTHING)], file=file, series=file.name)

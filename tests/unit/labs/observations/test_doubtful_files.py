@@ -20,7 +20,7 @@ def test_a_table_whose_own_video_may_be_missing(other, is_doubtful):
     write(f"{other}/day1.csv", "start,end,label\n3,4,rear")
     Path("lab/day1.avi").rename("lab/control/day1.avi")
 
-    rows = answered(lambda: pipelines.time_budget("lab"), "ignore")
+    rows = answered(lambda: pipelines.time_budget("lab"), "ignore", "skip_unreadable")
 
     assert ("rear" in {*rows["label"]}) != is_doubtful
 

@@ -458,7 +458,7 @@ def test_a_single_arena_has_a_name_only_next_to_others(root):
 def test_a_file_without_readable_labels_can_be_ignored(root, name, rows):
     ethovision(root, GROOM)
     save(root / name, rows)
-    assert answered(lambda: read(root), "ignore") == GROOM
+    assert answered(lambda: read(root), "ignore", "skip_unreadable") == GROOM
 
 
 def test_a_technical_column_does_not_hide_the_behaviours(root):
@@ -496,7 +496,7 @@ def test_labels_at_the_nominal_rate_of_a_video_with_dropped_frames(tmp_path, wri
 def test_a_table_without_a_label_column_adds_only_if_named_so(root, name, added):
     table(root / "a", GROOM)
     save(root / name, [["video", "start", "end", "sound"], ["day1", 4, 7, "rear"]])
-    assert answered(lambda: read(root), "ignore") == GROOM | added
+    assert answered(lambda: read(root), "ignore", "skip_unreadable") == GROOM | added
 
 
 @pytest.mark.parametrize("cell", [-1, "Unlabeled"])

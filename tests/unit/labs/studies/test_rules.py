@@ -16,6 +16,7 @@ from pipelines.settings.datasets import CsvOptions
 from tests.annotation_files import write_eaf
 from tests.answers import answered, list_questions
 from tests.films import greys, write_film
+from tests.searches import searched, write_search
 from tests.unit.labs.observations.test_observed_time import observation, project
 
 
@@ -188,11 +189,19 @@ def test_marks_of_different_times_and_classes_may_be_sessions():
 
 
 @pytest.mark.parametrize("name", ["parts.csv", "a.TextGrid"])
-def test_an_unreadable_file_stops_the_budget_until_it_is_ignored(name):
+def test_an_unreadable_file_stops_the_budget_until_it_is_skipped(name):
     write("events.csv", "a 1 3 groom")
     write(name, "a 5 x groom")
     assert keys() == ["files"]
-    assert answered(budget, "ignore") == {"a groom": 2}
+    assert answered(budget, "skip_unreadable") == {"a groom": 2}
+
+
+def test_a_skipped_file_counts_once_it_is_repaired():
+    write("events.csv", "a 1 3 groom")
+    write("rear.csv", "a 5 x rear")
+    answered(budget, "skip_unreadable")
+    write("rear.csv", "a 5 6 rear")
+    assert budget() == {"a groom": 2, "a rear": 1}
 
 
 def audacity():
@@ -279,8 +288,85 @@ def test_the_editor_shows_the_table_in_the_folder_above():
     Path("lab/a.avi").rename("lab/videos/a.avi")
     write("events.csv", "videos/a.avi 1 3 groom", "videos/a.avi 5 6 groom")
     assert keys(lambda: budget("lab/videos")) == ["files"]
-    assert edit("lab/videos") == 2
+    assert answered(lambda: edit("lab/videos"), "read") == 2
     assert budget() == budget("lab/videos") == {"a groom": 4}
+
+
+def test_a_second_observer_need_not_see_the_table_in_the_folder_above():
+    write("../anna.csv", "a 1 3 groom")
+    assert answered(edit, "ignore") == 0
+    assert agreement("anna.csv", "lab/annotations.csv")["matched"].max() == 0
+
+
+def test_an_edit_leaves_the_second_observers_folder_alone():
+    write("anna/a.csv", "a 1 3 groom")
+    write("ben/a.csv", "a 5 10 groom")
+    answered(edit, "anna/*.csv")
+    assert budget() == budget("lab/anna") == {"a groom": 3}
+    assert budget("lab/ben") == {"a groom": 5}
+
+
+def test_a_selected_observation_has_its_corrections():
+    add_video("b")
+    sources = {f"day_{v}": observation(("", "groom", 1, 3), videos=[f"{v}.avi"]) for v in "ab"}
+    project("lab/all.boris", **sources)
+    edit()
+    for name, total in {"day_a": 3, "day_b": 2}.items():
+        assert time_budget("lab", observations=name).query("events > 0")["total"].tolist() == [
+            total
+        ]
+
+
+def test_adding_a_continuation_does_not_add_a_later_correction():
+    add_video("b")
+    write("events.csv", "a 1 3 groom", "b 1 3 groom")
+    write("more.csv", "a 9 10 groom")
+    answered(budget, "add")
+    write("more.csv", "a 9 10 groom", "b 1 4 groom")
+    assert keys() == ["several_sources"]
+    assert answered(lambda: budget(column="events"), "more.csv") == {"a groom": 2, "b groom": 1}
+
+
+def test_detections_do_not_outrank_no_events():
+    add_video("b")
+    write("events.csv", "a 1 3 groom")
+    answered(budget, "no_events")
+    detections = (searched(f"lab/{video}.avi", (1, 3, "groom", 0.9)) for video in "ab")
+    write_search("lab/model.csv", *detections, classes=["groom"])
+
+    assert annotated_recordings(CsvOptions(root="lab"))[1].marked == ((0, None),)
+    assert answered(budget, "events.csv", "study.yaml") == {"a groom": 2, "b groom": 0}
+    total = agreement("lab/events.csv", "lab/model.csv").iloc[-1]
+    assert (total["matched"], total["only_second"]) == (1, 1)
+
+
+def test_no_events_does_not_say_that_a_second_observer_looked():
+    add_video("b")
+    write("anna.csv", "a 1 3 groom")
+    answered(budget, "no_events")
+    write("ben.csv", "a 1 4 groom")
+    assert agreement("lab/anna.csv", "lab/ben.csv").attrs["seconds"] == 20
+
+
+@pytest.mark.parametrize(("answer", "missed"), [("no_events", 1), ("not_annotated", 0)])
+def test_an_elan_template_gives_no_silent_zeros_elsewhere(answer, missed):
+    add_video("b")
+    write_eaf("lab/a.eaf", {"posture": [(1, 3, "sit")]}, [("a.avi", 0)])
+    write_eaf("lab/b.eaf", {"posture": []}, [("b.avi", 0)])
+    write("../ben.csv", "a 1 3 sit", "b 1 3 sit")
+    Path("lab/study.yaml").write_text("files: {../ben.csv: ignore}")
+    options = CsvOptions(root="lab", fully_marked=True)
+
+    assert keys(lambda: annotated_recordings(options)) == ["videos_without_annotations"]
+    assert answered(lambda: agreement("lab", "ben.csv"), answer)["only_second"].max() == missed
+    assert len(annotated_recordings(options)[1].marked) == missed
+
+
+def test_a_comparison_asks_about_an_empty_subject():
+    write("anna.csv", "a 1 3 groom ann", "a 5 6 groom")
+    write("ben.csv", "a 1 3 groom ann", "a 5 6 groom ann")
+    table = answered(lambda: agreement("lab/anna.csv", "lab/ben.csv"), "ann")
+    assert table["matched"].max() == 2
 
 
 def test_a_subfolder_has_the_studys_rows_for_its_own_videos():

@@ -10,7 +10,7 @@ from typing import Any
 import pandas as pd
 
 from pipelines.features.encoder import Encoder, usable
-from pipelines.io.errors import ConfigError, listed, option, warn_of_unused
+from pipelines.io.errors import ConfigError, DatasetError, listed, option, warn_of_unused
 from pipelines.io.file_identity import file_key
 from pipelines.io.written_files import check_replaceable, write_files
 from pipelines.labs.annotations.bouts import NO_CRITERION
@@ -223,14 +223,20 @@ def _searcher(
 
 
 def _classified_windows(model: Model, exhaustive: bool, video: str) -> Iterator[DetectedEvent]:
+    is_recognised = False
     for part in map(usable, model.results([video], PART_SECONDS)):
         label, is_confident = part.predicted, part.probability >= MIN_PROBABILITY
-        # A confident event counts even if it is rejected, as a window with half of one often is.
-        if part.is_unfamiliar and (not is_confident or label.casefold() in BACKGROUND):
+        is_event = is_confident and label.casefold() not in BACKGROUND
+        is_recognised |= is_event or not part.is_unfamiliar
+        # A confident window counts even if it is rejected, as one with half an event often is.
+        # So does confident background: without it, every percentage would be too high.
+        if part.is_unfamiliar and not is_confident:
             label = REJECTED
         elif not (is_confident or exhaustive):
             label = NOTHING
         yield DetectedEvent(part.start or 0.0, part.end or 0.0, label, part.probability)
+    if not is_recognised:
+        raise DatasetError("all of it is unlike the model's training clips; label some of its own")
 
 
 def _check_outputs(out: Path, paths: dict[str, Path], search: str) -> None:

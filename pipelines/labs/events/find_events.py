@@ -299,8 +299,7 @@ def _in_windows(
 
 def _remove_rejected(searched: Searched, rejected: Sequence[Span]) -> Searched:
     gaps = merged([*searched.gaps, *rejected])
-    if (observed := seconds(without([(0.0, searched.seconds)], gaps))) < 1 / searched.fps:
-        raise DatasetError("all of it is unlike the model's training clips; label some of its own")
+    observed = seconds(without([(0.0, searched.seconds)], gaps))
     remark = (
         f"{searched.video}: only {observed:.1f} of {searched.seconds:.1f} s count as observed, "
         "since the model rejects the rest as unlike its training clips"

@@ -159,6 +159,33 @@ def test_time_that_a_classifier_rejects_is_not_observed(
         find_events(folder, videos / "0.avi", exhaustive=True)
 
 
+def test_confident_background_is_observed_unless_all_of_a_video_is_rejected(
+    folder, videos, tmp_path, monkeypatch
+):
+    def results(_, paths, every):
+        for index, label in enumerate(labels):
+            yield Prediction(
+                video=paths[0],
+                embedding=np.ones(1),
+                predicted=label,
+                probabilities={label: 0.9, "punch": 0.1},
+                is_unfamiliar=label == "nothing",
+                start=index * every,
+                end=(index + 1) * every,
+            )
+
+    monkeypatch.setattr(Model, "results", results)
+    labels = ["nothing", "kick", "nothing", "nothing"]
+
+    find_events(folder, videos / "0.avi", tmp_path / "events.csv", exhaustive=True)
+
+    kicks = time_budget(tmp_path / "events.csv").query("label == 'kick' and bin == 0")
+    assert kicks[["observed", "percent"]].to_numpy().tolist() == [[2, 25]]
+    labels = ["nothing"] * 4
+    with pytest.raises(DatasetError, match="unlike"):
+        find_events(folder, videos / "0.avi", exhaustive=True)
+
+
 def test_a_query_that_was_replaced_since_the_index_is_read_again(motion, videos, tmp_path):
     (tmp_path / "query.avi").write_bytes((videos / "1.avi").read_bytes())
     motion("embed", videos, "query.avi", "-o", "all.parquet")

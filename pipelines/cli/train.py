@@ -322,15 +322,17 @@ def _ask_about_study(dataset: Section, target: Section) -> None:
     from pipelines.labs.annotations.annotation_table import is_user_written, read_annotations
     from pipelines.labs.datasets.csv_adapter import annotated, table_path
     from pipelines.labs.datasets.table_draft import units_of
-    from pipelines.labs.observations.dataset_columns import ask_for_dataset_units
+    from pipelines.labs.observations.dataset_columns import ask_for_dataset_units, group_by_units
 
     root = Path(dataset["root"]).expanduser()
     options = _convert_options(dataset, root)
     path = table_path(root, options)
     with suppress(DatasetError):  # The workflow reports these.
         if (study := annotated(options)).recordings:
-            column = target.get("folds") or target.get("independent", "")
-            ask_for_dataset_units(study, str(root), column)
+            if target.get("folds"):
+                ask_for_dataset_units(study, str(root), target["folds"])
+            else:
+                group_by_units(study, str(root), target.get("independent", ""))
         elif not options.recording and path.is_file() and is_user_written(path):
             table = read_annotations(root, path)
             units_of(table, table.by_clip(), options)

@@ -136,12 +136,19 @@ def _ask_for_columns(
     # An id whose value determines the label identifies a class, not an animal.
     ids = {name: texts for name, texts in by_kind["id"].items() if not _determines(texts, labels)}
     columns = by_kind["subject"] | by_kind["recording"]
-    if groups:  # `group` may be a copy of the ids, and new rows may have only an id.
-        columns |= {name: texts for name, texts in ids.items() if groups.items() <= texts.items()}
+    # An earlier answer `scene` doesn't hold once a column names enough animals or recordings.
+    has_names = any(len({*texts.values()}) >= MIN_UNITS for texts in columns.values())
+    neither = ("group",) if groups else () if has_names else ("scene",)
+    if groups:
+        # A column that restates the classes, such as the species, can't be held out.
+        columns = {name: texts for name, texts in columns.items() if not _restates(texts, labels)}
+        # `group` may be a copy of a column, and new rows may have only that column.
+        origins = (ids | by_kind["unclear"]).items()
+        columns |= {name: texts for name, texts in origins if groups.items() <= texts.items()}
     columns = columns or ({} if groups else by_kind["unclear"] or ids)
-    answers, neither = StudyFile(Path(options.root)), "group" if groups else "scene"
+    answers = StudyFile(Path(options.root))
     answer = answers.get("independent")
-    if answer == neither:
+    if answer in neither:
         return {}
     if answer in columns:
         return {answer: columns[answer]}
@@ -150,8 +157,9 @@ def _ask_for_columns(
         text = (
             f"Which column of {table.path} names the animals, people or recordings that must not "
             f"be both trained and tested on? Never choose a species or treatment. Groups: {counts}"
+            ". To ignore a column, prefix its name with `note`"
         )
-        choices = (*columns, "all", neither) if len(columns) > 1 else (*columns, neither)
+        choices = (*columns, "all", *neither) if len(columns) > 1 else (*columns, *neither)
         answers.ask(Question("independent", "", text, choices))
         answers.check_answered()
     return columns
@@ -211,6 +219,11 @@ def _determines(texts: Mapping[str, str], outcomes: Partition) -> bool:
     return len({(text, outcomes.get(clip)) for clip, text in texts.items()}) == len(
         {*texts.values()}
     )
+
+
+def _restates(texts: Mapping[str, str], labels: Mapping[str, str]) -> bool:
+    labelled = {clip: labels[clip] for clip in texts if labels[clip]}
+    return _determines(labelled, texts) and _determines({c: texts[c] for c in labelled}, labelled)
 
 
 def _casefolded(texts: Mapping[str, str]) -> dict[str, str]:

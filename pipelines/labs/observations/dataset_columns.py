@@ -21,6 +21,7 @@ from pipelines.labs.observations.independence import (
     list_columns,
     list_observation_cells,
 )
+from pipelines.labs.studies.study_file import MIN_UNITS
 
 
 class Folds(NamedTuple):
@@ -87,7 +88,7 @@ def group_by_column(column: str, dataset: AnnotatedDataset, root: str, setting: 
 
 
 def group_by_units(dataset: AnnotatedDataset, root: str, independent: str = "") -> Folds:
-    """Group the recordings so that no independent unit or BORIS observation is divided.
+    """Group the recordings so that no independent unit, group or BORIS observation is divided.
 
     If that would leave events in only one group, the recordings keep their groups.
     """
@@ -95,8 +96,16 @@ def group_by_units(dataset: AnnotatedDataset, root: str, independent: str = "") 
     paths = [recording.path for recording in recordings]
     units = ask_for_dataset_units(dataset, root, independent)
     sessions = [cell for cell in list_extra_cells(dataset) if cell[1] == BORIS_OBSERVATION]
-    merged = _join_units(recordings, root, units, sessions)
-    groups = find_units(paths, [(one.path, GROUP, one.group) for one in recordings], GROUP)
+    group_cells = [(one.path, GROUP, one.group) for one in recordings]
+    groups = find_units(paths, group_cells, GROUP)
+    num_named = len({one.group for one in recordings if one.group != one.path})
+    keeps_groups = num_named >= MIN_UNITS
+    is_divided = (
+        len({(groups.by_video[path], units.by_video[path]) for path in paths}) > groups.number
+    )
+    if independent and is_divided and 1 < num_named < MIN_UNITS:  # Animals, or treatments?
+        keeps_groups = ask_for_dataset_units(dataset, root).column == GROUP
+    merged = _join_units(recordings, root, units, group_cells if keeps_groups else (), sessions)
     if merged.by_video == groups.by_video or not _are_testable(recordings, merged):
         return Folds(recordings, "", units)
     has_groups = any(recording.group != recording.path for recording in recordings)
@@ -105,12 +114,12 @@ def group_by_units(dataset: AnnotatedDataset, root: str, independent: str = "") 
 
 
 def _join_units(
-    recordings: Sequence[Recording], root: str, units: Units, sessions: Iterable[Cell] = ()
+    recordings: Sequence[Recording], root: str, units: Units, *columns: Iterable[Cell]
 ) -> Units:
-    """Join the units that share a session or a copy of a video, as long as some can be tested."""
+    """Join the units that share a value or a copy of a video, as long as some can be tested."""
     paths = [*units.by_video]
     copies = [(path, "copy", video_digest(Path(root, path))) for path in paths]
-    for cells in (sessions, copies):
+    for cells in (*columns, copies):
         links = [(path, GROUP, f"{column} {value}") for path, column, value in cells]
         links += [(path, GROUP, f"unit {unit}") for path, unit in units.by_video.items()]
         if _are_testable(recordings, joined := find_units(paths, links, GROUP)):

@@ -70,27 +70,41 @@ def ask_for_units(
 def _ask_for_column(
     videos: Collection[str], columns: Mapping[str, Column], answers: StudyFile
 ) -> str:
-    if (stored := answers.get("independent")) and not stored.startswith("<"):
+    animals = {name: column for name, column in columns.items() if title(name).role == "subject"}
+    # An earlier answer `video` doesn't hold once a column names animals that recur.
+    do_recur = any(MIN_UNITS <= _count_components(c) < len(_join(c)) for c in animals.values())
+    stored = answers.get("independent")
+    is_stale = do_recur and stored.casefold() == VIDEO
+    if stored and not stored.startswith("<") and not is_stale:
         return stored
     readings = dict[object, str]()  # A column for each way to group the videos.
     for name in sorted(columns, key=lambda name: (name != GROUP, name != SUBJECT)):
         by_video = _join(columns[name])
         is_finest = by_video == {video: video for video in videos}
         # Subjects that link all videos are roles or positions, such as intruder or left.
-        is_animal = title(name).role == "subject" and _count_components(columns[name]) > 1
+        is_animal = name in animals and _count_components(columns[name]) > 1
         if (name == GROUP or is_animal) and not is_finest:
             readings.setdefault(frozenset(by_video.items()), name)
-    candidates = [*readings.values()]
+    # Unlike a role, a mouse that meets the same stimulus animal twice is in few of the videos.
+    candidates = [*readings.values()] or [
+        name
+        for name, column in animals.items()
+        if any(1 < len(linked) <= len(videos) / 2 for linked in column.values())
+    ]
     if not candidates:
         return BORIS_OBSERVATION if BORIS_OBSERVATION in columns else VIDEO
-    if len(candidates) == 1 and _count_components(columns[candidates[0]]) >= MIN_UNITS:
+    is_clear = len(candidates) == 1 and _count_components(columns[candidates[0]]) >= MIN_UNITS
+    if is_clear and not is_stale:
         return candidates[0]
     counts = ", ".join(f"{name} gives {_count_components(columns[name])}" for name in candidates)
     text = (
         "Which column names the independent units, such as animals or litters, but never "
         f"treatments? {counts}, and video gives {len(videos)}"
     )
-    choices = (*dict.fromkeys([*candidates, VIDEO, *columns]),)
+    if do_recur:
+        text += f". Since animals recur, only {option('independent')} can choose video"
+    names = dict.fromkeys([*candidates, VIDEO, *columns])
+    choices = tuple(name for name in names if not (do_recur and name == VIDEO))
     raise OpenQuestionsError(answers.path, [Question("independent", "", text, choices)])
 
 

@@ -75,8 +75,9 @@ def unit_settings(plan: Plan, target: str) -> Section:
     name, folds = plan.dataset(target), _folds(plan, target)
     dataset, root, units = plan.datasets.annotated(name), plan.root(name), folds.units
     independent = plan.settings.targets[target]["independent"]
-    if independent := independent or StudyFile(Path(root)).get("independent"):
+    if independent or StudyFile(Path(root)).get("independent"):
         units = ask_for_dataset_units(dataset, root, independent)
+        independent = independent or units.column
     deciding = {independent.casefold()} if independent else {folds.column.casefold(), SUBJECT}
     study_cells = list_all_cells(dataset) if folds.column else list_extra_cells(dataset)
     cells = [

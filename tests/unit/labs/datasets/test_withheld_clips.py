@@ -206,7 +206,9 @@ def answer_if_asked(column):
         ({"group": named("m", 6), "recording": named("r", 3)}, "", [12, 13, 14, 15]),
         ({"mouse": lambda n: f"{'m' if n < 16 else 'M'}{n // 3}"}, "", [15]),
         ({"group": named("m", 2), "session": named("", 2, period=3)}, "group", []),
-        ({"group": named("day", 1), "animal": named("species", 1, period=2)}, "group", []),
+        ({"group": named("day", 1), "animal": named("species", 1, period=2)}, "", []),
+        ({"group": named("day", 1), "animal": named("species", 2, period=2)}, "group", []),
+        ({"group": lambda n: f"m{n // 3}" * (n < 16), "mouse_tag": named("m", 3)}, "", [15]),
         ({"group": named("day", 4), "mouse": named("m", 4, offset=2)}, "", [14, 15]),
         ({"source_video": named("day", 4), "subject": named("c", 2, period=2)}, "source_video", []),
         ({"source_video": named("day", 6), "mouse": named("m", 2)}, "", [12, 13, 14, 15]),
@@ -228,7 +230,7 @@ def test_the_columns_that_count_in_a_given_split(columns, column, expected):
         ({"source_video": named("day", 4), "mouse": named("m", 2)}, "", 4),
         ({"animal": named("species", 12)}, "scene", 1),
         ({"animal": named("species", 1, period=2)}, "scene", 1),
-        ({"group": named("day", 1), "animal": named("species", 1, period=2)}, "group", 1),
+        ({"group": named("day", 1), "animal": named("species", 2, period=2)}, "group", 1),
         ({"recording": named("take", 2, period=2), "mouse": named("m", 4)}, "mouse", 4),
         ({"recording": named("day", 4), "subject": named("cage", 2, period=2)}, "recording", 4),
         ({"recording": named("day", 2), "mouse": named("m", 3)}, "all", 6),
@@ -244,6 +246,13 @@ def test_generated_splits_test_every_clip_with_its_group(columns, column, group_
     folds = [[s for s, role in roles[n].items() if role == "test"] for n in range(24)]
     assert all(fold and fold == folds[n - n % group_size] for n, fold in enumerate(folds))
     assert len({*map(tuple, folds)}) == min(5, 24 // group_size)
+
+
+def test_the_answer_scene_does_not_hide_a_new_column_of_animals():
+    write_columns(mouse=named("m", 3), split1=lambda number: "train" if number < 16 else "test")
+    Path("clips/study.yaml").write_text("independent: scene")
+
+    assert withheld() == {"15.avi"}
 
 
 @pytest.mark.slow

@@ -125,17 +125,25 @@ def write_groups(**groups):
     Path("annotations.csv").write_text("\n".join(["video,start,end,label,group", *lines]))
 
 
-def list_folds(options):
-    return [one.group for one in group_by_units(annotated(options), options.root).recordings]
+def list_folds(options, independent=""):
+    folds = group_by_units(annotated(options), options.root, independent)
+    return [one.group for one in folds.recordings]
+
+
+def test_folds_keep_the_groups_beside_a_finer_unit(mice):
+    write_groups(a1="m1", a2="m1", b1="m2", b2="m3", c1="m4", c2="m5")
+
+    assert list_folds(mice, "video") == ["m1", "m1", "m2", "m3", "m4", "m5"]
 
 
 @pytest.mark.parametrize(("column", "num_folds"), [("video", 4), ("group", 2)])
-def test_a_group_that_may_hold_treatments_is_asked_about(mice, column, num_folds):
+@pytest.mark.parametrize("independent", ["", "video"])
+def test_a_group_that_may_hold_treatments_is_asked_about(mice, column, num_folds, independent):
     write_groups(a1="drug", a2="drug", b1="saline", b2="saline")
 
-    answer_all(partial(list_folds, mice), column)
+    answer_all(partial(list_folds, mice, independent), column)
 
-    assert len({*list_folds(mice)}) == num_folds
+    assert len({*list_folds(mice, independent)}) == num_folds
 
 
 def test_copies_of_a_video_are_in_one_fold(mice):

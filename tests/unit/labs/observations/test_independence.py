@@ -189,6 +189,25 @@ def test_a_missing_value_is_asked_for(tmp_path, missing, column, independent):
     assert (question.item[-1], ask().by_video["6"], ask().number) == ("6", "1", 5)
 
 
+def test_the_answer_video_is_asked_again_once_animals_recur(tmp_path):
+    (tmp_path / "study.yaml").write_text("independent: video")
+    cells = [(video, "mouse", mouse) for video, mouse in zip(EACH, TWICE, strict=True)]
+    ask = partial(ask_for_units, EACH, cells, tmp_path)
+
+    (question,) = answer_all(ask, "mouse")
+
+    assert "video" not in question.choices
+    assert (ask().number, ask("video").number) == (6, 12)
+
+
+def test_a_shared_stimulus_animal_does_not_hide_that_mice_recur(tmp_path):
+    pairs = zip(EACH, TWICE, strict=True)
+    cells = [(video, "subject", name) for video, mouse in pairs for name in (mouse, "stimulus")]
+
+    with pytest.raises(OpenQuestionsError, match="subject"):
+        ask_for_units(EACH, cells, tmp_path)
+
+
 def test_names_that_start_with_their_group_need_no_answer(tmp_path):
     cells = [(video, "group", video[:3]) for video in ("top_1.mp4", "top_2.mp4", "low_1.mp4")]
     videos = [*(video for video, _, _ in cells), "low_2.mp4"]

@@ -217,14 +217,14 @@ def test_names_that_start_with_their_group_need_no_answer(tmp_path):
         ask_for_units([*videos, "side_1.mp4"], cells, tmp_path, "group")
 
 
-def test_a_budget_has_the_values_that_were_answered_or_are_in_the_names(mice):
+def test_a_budget_has_the_answered_units_but_guesses_no_other_variable(mice):
     events = mice[:3].assign(subject="", group=["x", "y", ""], camera=["top", "top", ""])
     events["video"] = [Path(video).rename(f"top_{video}") for video in events["video"]]
     Path("study.yaml").write_text("independent: group\nunits: {group of top_2.avi: y}")
 
     budget = time_budget(events)
 
-    assert budget[["group", "camera"]].sum().tolist() == ["xyy", "top" * 3]
+    assert budget[["group", "camera"]].fillna("").sum().tolist() == ["xyy", "top" * 2]
 
 
 def test_a_value_is_not_split(mice):

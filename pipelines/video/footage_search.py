@@ -7,7 +7,7 @@
    match holds only if the clip has no ties. Otherwise the difference may be another animal.
 4. An animal that stays in one place of an empty arena can't be told from an overlay. That counts
    as a copy, unless the other clips show that the arena is empty. If no other clip resembles
-   the clip, the same motion of a whole video suffices, except for `only_copies`.
+   the clip, the same motion of a whole, unmirrored video suffices.
 """
 
 from collections import defaultdict
@@ -84,11 +84,14 @@ class Videos(NamedTuple):
         return cached_thumbnails(self.root, file, fps, self.is_cached)
 
 
-def find_footage(videos: Videos, clips: Videos, only_copies: bool = False) -> dict[str, set[str]]:
+def find_footage(
+    videos: Videos, clips: Videos, only_copies: bool = False, motion_suffices: bool = True
+) -> dict[str, set[str]]:
     """Map the id of each video or segment to the ids of the clips whose footage it contains.
 
     Of several clips that are copies of each other, a video may get only one. With `only_copies`,
     the two must be the same from start to end, and pairs that follow from others are left out.
+    The same motion identifies a clip without ties only if `motion_suffices` and not `only_copies`.
     For two paths, pass `Videos(path.parent, [probe_file(path)])` of each.
     """
     shown, by_checksum = defaultdict[str, set[str]](set), defaultdict(set)
@@ -97,7 +100,8 @@ def find_footage(videos: Videos, clips: Videos, only_copies: bool = False) -> di
     for video in videos.files:
         shown[video.video_id] |= by_checksum[video.checksum]
     if videos.files and (readable := read_clips(clips)):
-        search = _Search([_Footage(clips.root, *pair) for pair in readable], only_copies)
+        footage = [_Footage(clips.root, *pair) for pair in readable]
+        search = _Search(footage, only_copies, motion_suffices and not only_copies)
         for run in _consecutive(videos):
             for video_id, clip_id in search.find(videos.root, run):
                 shown[video_id].add(clip_id)
@@ -150,8 +154,8 @@ class _Footage(NamedTuple):
 
 
 class _Search:
-    def __init__(self, clips: Sequence[_Footage], only_copies: bool) -> None:
-        self._clips, self._only_copies = clips, only_copies
+    def __init__(self, clips: Sequence[_Footage], only_copies: bool, motion_suffices: bool) -> None:
+        self._clips, self._only_copies, self._motion_suffices = clips, only_copies, motion_suffices
         self._index = ClipIndex([clip.thumbnails for clip in clips], only_copies)
         self._ids = np.array([clip.file.video_id for clip in clips])
         self._copies = DisjointSet(self._ids.tolist())
@@ -196,7 +200,8 @@ class _Search:
     def _confirm(self, video: _Footage, clip: _Footage, match: Match) -> bool:
         verdict, has_motion, _, has_same_motion = _comparison(video, clip, match)
         # Outlined text can't be told from a resting animal in another place. A leak is worse.
-        if has_same_motion and match.is_whole and match.num_ties == 1 and not self._only_copies:
+        is_sole_match = match.is_whole and match.num_ties == 1 and not video.is_mirrored
+        if self._motion_suffices and has_same_motion and is_sole_match:
             return True
         # Two clips of an empty cage look alike too, but only a copy was encoded differently.
         if self._only_copies and not has_motion and video.encoding() == clip.encoding():

@@ -66,7 +66,9 @@ def _find_source(file: ProbedFile, candidates: Sequence[ProbedFile]) -> str:
         return ""
     # Equally long clips of one still scene count as the same footage, except with `only_copies`.
     is_as_long = any(clip.duration_seconds < file.duration_seconds + 0.5 for clip in clips)
-    shown = find_footage(video, Videos(Path(), clips), is_as_long and is_still(thumbnails))
+    only_copies = is_as_long and is_still(thumbnails)
+    # The second trial of a stimulus has only the first as a candidate, so it never has ties.
+    shown = find_footage(video, Videos(Path(), clips), only_copies, motion_suffices=False)
     source_ids = shown.get(file.video_id, set())
     return next((clip.video_id for clip in clips if clip.video_id in source_ids), "")
 

@@ -56,6 +56,13 @@ def test_a_stimulus_does_not_identify_even_a_few_clips(action, length_px, num_cl
     assert not search([other], clips)
 
 
+def test_a_trial_with_the_stimulus_on_the_other_side_is_no_mirrored_copy():
+    clip = write_h264(Path("left.mp4"), trial(0, 6, "turn", "screen"))
+    frames = [frame[:, ::-1] for frame in trial(1, 6, "turn", "screen")]
+
+    assert not search([write_h264(Path("right.mp4"), frames)], [clip])
+
+
 @pytest.mark.parametrize(("action", "num_clips"), [("walk", 1), ("still", 4)])
 def test_a_trial_without_an_animal_is_no_copy_of_the_others(action, num_clips):
     empty = write_h264(Path("empty.mp4"), trial(0, 0, "still", "screen"))

@@ -52,6 +52,13 @@ def test_trials_in_one_arena_are_no_copies(length_px, action):
     assert copies() == {}
 
 
+def test_trials_of_resting_animals_with_one_stimulus_are_no_copies():
+    for seed in range(3):
+        write_h264(Path(f"{seed}.mp4"), trial(seed, 6, "turn", "screen"))
+
+    assert copies() == {}
+
+
 def test_an_empty_arena_is_no_copy_of_one_with_a_resting_animal():
     write_h264(Path("animal.mp4"), trial(0, 20, "still", noise=2))
     write_h264(Path("empty.mp4"), trial(1, 0, "still", noise=2), crf=23)

@@ -191,9 +191,11 @@ def _check_gradient(task: OwnTask, batch: Batch, recipe: RecipeConfig, reference
         if not findings.is_disconnected(task.model.backbone):
             return
         if step not in tested:
-            with suppress(Exception):  # A hook may need the forward pass, which is skipped here.
+            try:
                 task.before_step(step)
                 task.after_step()
+            except Exception:  # noqa: BLE001 - it may need the forward pass, which is skipped here
+                return  # A hook that counts the steps would now be behind.
             continue
         try:
             _take_step(task, batch, recipe, Fit(), step)

@@ -325,12 +325,25 @@ QUEUED = WARMED_UP.replace(
     "def forward(self, batch):", "def forward(self, batch):\n        self.keys = [0]"
 )
 QUEUED += "\n    def after_step(self):\n        self.queue, self.keys = [*self.keys], None\n"
+# The same hook then counts the steps.
+QUEUED_COUNTED = QUEUED.replace("self.step = step", "self.step = vars(self).get('count', 0)")
+QUEUED_COUNTED += "        self.count = self.step + 1\n"
 
 
 @pytest.mark.parametrize(
     "text",
-    [DETACHED, FROZEN, LATE, WARMED_UP, SWITCHED, COUNTED, TABULATED, QUEUED],
-    ids=["detached", "frozen", "late", "warmed_up", "switched", "counted", "tabulated", "queued"],
+    [DETACHED, FROZEN, LATE, WARMED_UP, SWITCHED, COUNTED, TABULATED, QUEUED, QUEUED_COUNTED],
+    ids=[
+        "detached",
+        "frozen",
+        "late",
+        "warmed_up",
+        "switched",
+        "counted",
+        "tabulated",
+        "queued",
+        "both",
+    ],
 )
 def test_an_objective_must_reach_the_backbone_unless_it_freezes_it(planned, text):
     write("flow.py", text)

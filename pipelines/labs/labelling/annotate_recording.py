@@ -1,7 +1,8 @@
 """The server of the editor, in which events are annotated and detections are reviewed."""
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from functools import lru_cache, partial
 from pathlib import Path
 
@@ -161,6 +162,13 @@ class Editor:
         items = self._playlist.items
         return [open_journal(item) for item in items if not self._is_deleted_review(item.table)]
 
+    @contextmanager
+    def _recording_all(self) -> Iterator[None]:
+        with ExitStack() as stack:
+            for journal in self._list_journals():
+                stack.enter_context(journal.recording())
+            yield
+
     def _save_progress(self, index: int, sent: bytes) -> Response:
         with self._lock:
             save_progress(self._find_item(index), decoded(sent, RecordingProgress))
@@ -215,7 +223,7 @@ class Editor:
         name = clean_cell(change.name)
         if is_missing(name) or name.casefold() in UNCLEAR:
             raise BadRequest(f"In a table, '{name}' means a missing value. Choose another name.")
-        with self._lock:
+        with self._lock, self._recording_all():
             keys = self._read_keys()
             spellings = {class_key(existing): existing for existing in keys.by_class()}
             if name == NOTHING or name not in keys.by_class():
@@ -241,7 +249,7 @@ class Editor:
     def _declare_absent(self, sent: bytes) -> Response:
         """Add a new class to all marks, since the user says that it never occurs in them."""
         name = decoded(sent, ChangedClass).name
-        with self._lock:
+        with self._lock, self._recording_all():
             self._edit_marks(lambda listed: None if listed is None else listed | {name})
         return self._list_classes()
 

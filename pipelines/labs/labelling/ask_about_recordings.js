@@ -114,7 +114,7 @@ at("buttons").onclick = ({ target }) => {
 document.onkeydown = (event) => {
   const value = KEYS[event.key.toLowerCase()];
   if (!value || event.ctrlKey || event.metaKey || event.altKey) return;
-  if (value === "play" && event.target.matches("button")) return;
+  if (value === "play" && event.target.matches("button, input")) return;
   event.preventDefault();
   if (!event.repeat) press(value);
 };

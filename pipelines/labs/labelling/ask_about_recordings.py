@@ -4,7 +4,7 @@ import json
 import os
 import threading
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import CancelledError
 from contextlib import ExitStack, contextmanager, suppress
 from functools import lru_cache
@@ -29,7 +29,6 @@ from pipelines.io.errors import (
     did_you_mean,
     listed,
 )
-from pipelines.io.file_identity import size_and_time
 from pipelines.io.system import command_line
 from pipelines.io.threads import num_processors
 from pipelines.labs.annotations.annotation_table import class_key
@@ -43,12 +42,12 @@ from pipelines.labs.datasets.recordings import Recording, in_seconds
 from pipelines.labs.events.detections import none_usable
 from pipelines.labs.events.questions import Question, Questions, question_seconds
 from pipelines.labs.features.extract_steps import crops_of
-from pipelines.labs.features.step_source import StepSource
+from pipelines.labs.features.step_source import StepSource, video_digest
 from pipelines.labs.features.step_store import StoredSteps
 from pipelines.labs.features.step_supply import StepSupply, results_of
 from pipelines.labs.inference.event_member import Events
 from pipelines.labs.inference.model_folder import read_model
-from pipelines.labs.labelling.journal import Journal, journal_handlers
+from pipelines.labs.labelling.journal import Journal, Loss, journal_handlers
 from pipelines.labs.labelling.local_server import Handler, as_json, decoded, serve
 from pipelines.labs.studies.study_time import review_times
 from pipelines.labs.tracks.crops import by_subject, required_tracks
@@ -66,8 +65,13 @@ MEANINGS = {"yes": True, "no": False}
 
 
 def _question_in(key: str) -> Question:
-    video, *event = json.loads(key.rpartition("\t")[2])
+    video, *event = json.loads(key)
     return Question(video, Event(*event))
+
+
+def _name_question(key: str) -> str:
+    video, event = _question_in(key)
+    return ", ".join(filter(None, [video, event.subject, when(event), event.label]))
 
 
 class Asking:
@@ -113,28 +117,25 @@ class Asking:
         self._numbers: dict[Question, int] = {}  # ids of the questions sent to the browser
         self._num_read, self._lock = 0, threading.Lock()
         journal = self._journal = Journal(
-            self.table, "", self._read_by_key, self._restore, select_restorable=self._omit_replaced
+            self.table,
+            "",
+            self._read_by_key,
+            self._restore,
+            lambda key: video_digest(root / _question_in(key)[0]),
+            _name_question,
         )
         self.journal_handlers = journal_handlers(lambda: [journal], self._lock)
         self.film = lru_cache(MAX_PREVIEWS)(self._film)
 
     def _read_by_key(self) -> dict[str, str]:
         return {
-            self._key(video, event): "yes" if is_yes else "no"
+            json.dumps([video, *event]): "yes" if is_yes else "no"
             for video, (event, is_yes) in read_answers(self.table)
         }
 
-    def _key(self, video: str, event: Event) -> str:
-        identity = size_and_time(self._root / video)
-        return f"{video}, {when(event)}\t{identity}\t{json.dumps([video, *event])}"
-
-    def _omit_replaced(self, answers: dict[str, str]) -> dict[str, str]:
-        """Omit the answers about videos that are gone, or whose name another has taken over."""
-        return {key: text for key, text in answers.items() if key == self._key(*_question_in(key))}
-
-    def _restore(self, answers: Mapping[str, str]) -> None:
-        for key, answer in answers.items():
-            write_answer(self.table, *_question_in(key), MEANINGS.get(answer))
+    def _restore(self, losses: Sequence[Loss]) -> None:
+        for loss in losses:
+            write_answer(self.table, *_question_in(loss.key), MEANINGS.get(loss.saved))
 
     def _in_seconds(self, recording: Recording) -> Recording:
         if not recording.counts_frames:

@@ -1,19 +1,18 @@
-"""The journal of a recording's rows in an event table.
-
-Rows are keyed by their start, so that another end, class or animal counts as a correction.
-"""
+"""The journal of a recording's rows in an event table, keyed by their start."""
 
 import json
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
+from operator import itemgetter
 
 from msgspec.structs import replace
 
-from pipelines.io.file_identity import size_and_time
 from pipelines.io.system import relative
 from pipelines.labs.annotations.review_table import CLASSES, STATUS
-from pipelines.labs.annotations.timed_events import NOTHING
-from pipelines.labs.labelling.journal import Journal
+from pipelines.labs.annotations.timed_events import NOTHING, seconds_text
+from pipelines.labs.features.step_source import video_digest
+from pipelines.labs.labelling.journal import Journal, Loss
 from pipelines.labs.labelling.playlist import PlaylistItem
 from pipelines.labs.studies.event_labels import Entry
 
@@ -26,41 +25,55 @@ def open_journal(item: PlaylistItem) -> Journal:
     def read() -> dict[str, str]:
         rows = defaultdict(list)
         for entry in table.list_entries(video):
-            cells = {name: text for name, text in sorted(entry.cells.items()) if text}
-            rows[_key(entry)].append(json.dumps([*entry.event, cells]))
-        return {key: "\n".join(sorted(lines)) for key, lines in rows.items()}
+            rows[_key(entry)].append(entry)
+        return {key: _encode(entries) for key, entries in rows.items()}
 
-    def write(lost: Mapping[str, str]) -> None:
-        removed = [entry for entry in table.list_entries(video) if _key(entry) in lost]
-        added = [_keep_cells(entry, removed) for text in lost.values() for entry in _decode(text)]
+    def write(losses: Sequence[Loss]) -> None:
+        replaced = {line for loss in losses for line in loss.current.splitlines()}
+        removed = [entry for entry in table.list_entries(video) if _encode([entry]) in replaced]
+        added = [_keep_cells(entry, removed) for loss in losses for entry in _decode(loss.saved)]
         table.edit(video, removed, added)
 
-    def omit_moved(lost: dict[str, str]) -> dict[str, str]:
-        """Omit the rows that are still in the table, with a corrected start."""
-        remaining = defaultdict(list)
+    def find_moved(missing: Mapping[str, str]) -> dict[str, str]:
+        """Return the rows with each key, and those that are its saved rows with another start."""
+        rows, remaining = read(), defaultdict(list)
         for entry in table.list_entries(video):
-            if _key(entry) not in lost:
+            if _key(entry) not in missing:
                 remaining[_meaning(entry)].append(entry)
         return {
-            key: text
-            for key, text in lost.items()
-            if not any(
-                row.start < entry.end and entry.start < row.end
-                for entry in _decode(text)
-                for row in remaining[_meaning(entry)]
+            key: _encode(
+                _decode(rows.get(key, ""))
+                + [
+                    row
+                    for entry in _decode(text)
+                    for row in remaining[_meaning(entry)]
+                    if row.start < entry.end and entry.start < row.end
+                ]
             )
+            for key, text in missing.items()
         }
 
-    # No row may be restored to another video that has taken over a name.
-    scope = f"{relative(video, table.path.parent)}\t{size_and_time(video)}"
-    prefix = f"{item.alias or video.as_posix()} at "
+    scope, digest = relative(video, table.path.parent), cache(video_digest)
+    name = item.alias or video.as_posix()
     return Journal(
-        table.path, scope, read, write, prefix, normalize=_normalize, select_restorable=omit_moved
+        table.path,
+        scope,
+        read,
+        write,
+        lambda _: digest(video),
+        lambda _: name,
+        _describe,
+        find_moved,
     )
 
 
 def _key(entry: Entry) -> str:
-    return f"{entry.event.start:.3f} s"
+    return seconds_text(entry.event.start)
+
+
+def _encode(entries: Iterable[Entry]) -> str:
+    rows = ([*row.event, dict(filter(itemgetter(1), sorted(row.cells.items())))] for row in entries)
+    return "\n".join(sorted(map(json.dumps, rows)))
 
 
 def _decode(text: str) -> list[Entry]:
@@ -71,9 +84,13 @@ def _meaning(entry: Entry) -> tuple[str, ...]:
     return entry.label, entry.subject, *(entry.cells.get(name, "") for name in EDITOR_COLUMNS)
 
 
-def _normalize(text: str) -> list[object]:
+def _describe(text: str) -> str:
     """Ignore the other columns, which a spreadsheet may fill or reformat in an older copy."""
-    return [*sorted((entry.end, _meaning(entry)) for entry in _decode(text))]
+    rows = (
+        (f"{seconds_text(entry.start)} to {seconds_text(entry.end)} s", *_meaning(entry))
+        for entry in _decode(text)
+    )
+    return " and ".join(sorted(" ".join(filter(None, row)) for row in rows))
 
 
 def _keep_cells(entry: Entry, removed: Sequence[Entry]) -> Entry:

@@ -1,6 +1,7 @@
 """A hidden journal of the labels that the pages have saved, to restore those that get lost.
 
 They get lost when another program, such as a text editor, saves an older copy of their table.
+That can't be told from a correction, so every difference is shown, and the user chooses.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -18,75 +19,92 @@ from pipelines.io.written_files import RECORDS
 from pipelines.labs.labelling.local_server import Handler, as_json, decoded
 
 
+class _Saved(msgspec.Struct):
+    value: str  # "" is no value.
+    earlier: set[str]  # The descriptions of the values that the pages have replaced.
+    video_digest: str  # Nothing is restored to another video that has taken over a name.
+
+
 class _Stored(msgspec.Struct):
-    histories: dict[str, list[str]] = {}  # Each key's values, oldest first; "" is no value.
+    saved: dict[str, _Saved] = {}
     format: int = 0
 
 
+class Loss(NamedTuple):
+    key: str
+    current: str
+    saved: str
+    is_reverted: bool  # If not, restoring it overwrites a value that no page has replaced.
+
+
 class Journal(NamedTuple):
-    """The saved values of a table, by key. The page shows a key up to its first tab."""
+    """The last values that the pages have saved in a table, by key."""
 
     table: Path
     scope: str  # The part of the table that `read` covers, such as one recording.
     read: Callable[[], Mapping[str, str]]
-    write: Callable[[Mapping[str, str]], object]
-    prefix: str = ""  # The page shows it before each key.
-    absent: str | None = ""  # The value of a key that `read` omits; None if it can't be restored.
-    normalize: Callable[[str], object] = str  # Returns the part of a value that the page edits.
-    select_restorable: Callable[[dict[str, str]], dict[str, str]] = dict
+    write: Callable[[Sequence[Loss]], object]
+    digest_video: Callable[[str], str]  # by key
+    name: Callable[[str], str] = str  # Returns a key as the page shows it.
+    describe: Callable[[str], str] = str  # Returns the part of a value that the page edits.
+    # Given the missing values, return what the table has in their place under other keys.
+    find_moved: Callable[[Mapping[str, str]], Mapping[str, str]] = lambda _: {}
 
     @contextmanager
     def recording(self) -> Iterator[None]:
         """Record the changes that the block makes to the table."""
         before = self.read()
         yield
-        after, histories = self.read(), self._load()
-        for key, _ in before.items() ^ after.items():
-            histories[key] = [*histories.get(key, ()), before.get(key, ""), after.get(key, "")]
-        self._store(histories)
+        after, saved = self.read(), self._load()
+        for key in (changed := dict(before.items() ^ after.items())):
+            earlier = saved[key].earlier if key in saved else set()
+            earlier.add(self.describe(before.get(key, "")))
+            saved[key] = _Saved(after.get(key, ""), earlier, self.digest_video(key))
+        if changed:
+            self._store(saved)
 
-    def find_lost(self) -> dict[str, str]:
-        """Return the saved values that are gone or set back. Any other value is a correction."""
-        histories = self._load()
-        current = self.read() if histories else {}
-        lost, corrected = {}, {}
-        for key, history in histories.items():
-            value, saved = current.get(key, self.absent), history[-1]
-            if value is None or value == saved:
-                continue
-            earlier = [old for old in history if self.normalize(old) != self.normalize(saved)]
-            if not value or self.normalize(value) in map(self.normalize, earlier):
-                lost[key] = saved
-            elif saved:
-                corrected[key] = [*earlier, value]
-        if corrected:  # After a later loss, the correction is what must be restored.
-            self._store(histories | corrected)
-        return self.select_restorable(lost) if lost else {}
+    def find_lost(self) -> dict[str, Loss]:
+        """Return the saved values that the table lacks, by a text that says what Restore does."""
+        saved = self._load()
+        table = self.read() if saved else {}
+        missing = {
+            key: entry.value
+            for key, entry in saved.items()
+            if self.describe(table.get(key, "")) != self.describe(entry.value)
+            and self.digest_video(key) == entry.video_digest
+        }
+        losses, moved = {}, self.find_moved(missing) if missing else {}
+        for key, value in missing.items():
+            current = moved.get(key) or table.get(key, "")
+            old, new = self.describe(current), self.describe(value)
+            text = f"{self.name(key)}: {old or '(none)'} → {new or '(none)'}"
+            losses[text] = Loss(key, current, value, not old or old in saved[key].earlier)
+        return losses
 
-    def resolve(self, keys: set[str], should_restore: bool) -> None:
-        lost = {key: value for key, value in self.find_lost().items() if self.prefix + key in keys}
+    def resolve(self, texts: set[str], should_restore: bool) -> None:
+        lost = {loss.key: loss for text, loss in self.find_lost().items() if text in texts}
         if lost and should_restore:
-            self.write(lost)
+            self.write([*lost.values()])
         elif lost:
-            self._store({key: values for key, values in self._load().items() if key not in lost})
+            self._store({key: entry for key, entry in self._load().items() if key not in lost})
 
     @property
     def _path(self) -> Path:
         digest = digest_of(ascii([self.table.name, self.scope]).encode())
         return self.table.parent / RECORDS / f"{digest[:16]}.journal"
 
-    def _load(self) -> dict[str, list[str]]:
+    def _load(self) -> dict[str, _Saved]:
         with suppress(OSError, msgspec.DecodeError):
-            return msgspec.json.decode(self._path.read_bytes(), type=_Stored).histories
+            return msgspec.json.decode(self._path.read_bytes(), type=_Stored).saved
         return {}
 
-    def _store(self, histories: dict[str, list[str]]) -> None:
+    def _store(self, saved: dict[str, _Saved]) -> None:
         with suppress(OSError, PipelineError):  # The page must not call a saved label unsaved.
-            write_bytes(self._path, msgspec.json.encode(_Stored(histories)))
+            write_bytes(self._path, msgspec.json.encode(_Stored(saved)))
 
 
 class _Decision(msgspec.Struct, forbid_unknown_fields=True):
-    keys: set[str]
+    texts: set[str]
     should_restore: bool
 
 
@@ -97,14 +115,14 @@ def journal_handlers(
 
     def list_lost() -> Response:
         with lock:
-            journals = list_journals()
-            return as_json([part.prefix + key for part in journals for key in part.find_lost()])
+            losses = (pair for journal in list_journals() for pair in journal.find_lost().items())
+            return as_json([(text, loss.is_reverted) for text, loss in losses])
 
     def resolve(sent: bytes) -> Response:
         decision = decoded(sent, _Decision)
         with lock:
             for journal in list_journals():
-                journal.resolve(decision.keys, decision.should_restore)
+                journal.resolve(decision.texts, decision.should_restore)
         return list_lost()
 
     return {"GET lost": list_lost, "POST lost": resolve}

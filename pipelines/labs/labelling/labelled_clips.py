@@ -9,7 +9,6 @@ from typing import NamedTuple
 from pipelines.features.motion_volume import read_motion
 from pipelines.io.atomic import update_file
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError, listed
-from pipelines.io.file_identity import size_and_time
 from pipelines.labs.annotations.annotation_table import (
     Rows,
     is_generated,
@@ -26,6 +25,7 @@ from pipelines.labs.datasets.csv_adapter import annotated_recordings, table_path
 from pipelines.labs.datasets.follow_clips import FollowedTable
 from pipelines.labs.datasets.manual_labels import prepare_table, set_labels
 from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.labs.features.step_source import video_digest
 from pipelines.labs.labelling.active_learning import Described
 from pipelines.labs.labelling.journal import Journal
 from pipelines.labs.studies.annotation_files import USUAL_TABLE
@@ -77,19 +77,18 @@ class ClipFolder:
         record = read_record(root, self.table, path_of_record(root, self.table))
         self._ever_listed = {clip.path for clip in record.clips if clip.is_excluded}
         self.excluded: list[int] = []  # The clips whose rows the user has deleted.
-        # No label may be restored to another video that has taken over a name.
-        self._keys = [f"{path}\t{size_and_time(root / path)}" for path in self._paths]
 
     def open_journal(self, read_labels: Callable[[], Mapping[int, str]]) -> Journal:
-        def read() -> dict[str, str]:
-            labels = read_labels()
-            return {key: labels.get(number, "") for number, key in enumerate(self._keys)}
-
-        def write(lost: Mapping[str, str]) -> None:
-            labels = {number: lost[key] for number, key in enumerate(self._keys) if key in lost}
-            self.write_labels(labels, {})
-
-        return Journal(self.table, location_of(self._root, self.table), read, write, absent=None)
+        numbers = {path: number for number, path in enumerate(self._paths)}
+        return Journal(
+            self.table,
+            location_of(self._root, self.table),
+            lambda: {self._paths[number]: label for number, label in read_labels().items()},
+            lambda losses: self.write_labels(
+                {numbers[loss.key]: loss.saved for loss in losses}, {}
+            ),
+            lambda path: video_digest(self._root / path) if path in numbers else "",
+        )
 
     def _keep_table(self, pools: Sequence[Path]) -> None:
         """Create or update a generated table as training does; leave a user's own table alone."""

@@ -1,19 +1,34 @@
 // Offer back the saved changes that another program has overwritten; see journal.py.
 const LOST_POLL_MS = 2000;
 
-function offerLost(keys) {
+let shownLosses = "[]";
+
+// Each loss is a text that says what Restore does, and whether it is ticked at first.
+function offerLost(losses) {
+  if (shownLosses === JSON.stringify(losses)) return; // Keep the user's ticks and the focus.
+  shownLosses = JSON.stringify(losses);
   const banner = document.getElementById("lost");
+  const list = document.getElementById("losses");
+  const boxes = [...list.querySelectorAll("input")];
+  const ticks = new Map(boxes.map(({ value, checked }) => [value, checked]));
+  list.replaceChildren();
+  for (const [value, isReverted] of losses) {
+    const [label, box] = ["label", "input"].map((tag) => document.createElement(tag));
+    Object.assign(box, { type: "checkbox", value, checked: ticks.get(value) ?? isReverted });
+    box.onclick = ({ detail: numClicks }) => {
+      if (numClicks) box.blur(); // The page's keys would go to the box.
+    };
+    label.append(box, value);
+    list.append(label);
+  }
+  banner.hidden = !losses.length;
+  const resolve = (selector, should_restore) => {
+    const texts = [...list.querySelectorAll(selector)].map((box) => box.value);
+    return saved("lost", { texts, should_restore });
+  };
   const [restore, discard] = banner.querySelectorAll("button");
-  const names = [...new Set(keys.map((key) => key.split("\t")[0]))];
-  const examples = [...names.slice(0, 3), ...(names.length > 3 ? ["…"] : [])].join("; ");
-  const text =
-    `Another program has changed the table. It has lost ${keys.length} of the changes that ` +
-    `were saved here: ${examples}`;
-  banner.hidden = !keys.length;
-  if (banner.firstChild.textContent !== text) banner.firstChild.textContent = text; // It is read aloud.
-  restore.onclick = () =>
-    saved("lost", { keys, should_restore: true }).then(() => location.reload());
-  discard.onclick = () => saved("lost", { keys, should_restore: false }).then(offerLost);
+  restore.onclick = () => resolve(":checked", true).then(() => location.reload());
+  discard.onclick = () => resolve("input", false).then(offerLost);
 }
 
 async function pollLost() {

@@ -68,9 +68,10 @@ def test_an_answer_is_not_restored_to_a_video_that_took_over_the_name(args):
     asking.answer(0, "yes")
     list_lost = ask_handlers(asking)["GET lost"]
     asking.table.unlink()
+    (video := Path(args[1].root, asking.question(0)[0])).touch()
     assert len(list_lost().json) == 1
 
-    write_recording(Path(args[1].root, asking.question(0)[0]), 1, 2)
+    write_recording(video, 1, 2)
 
     assert list_lost().json == []
 

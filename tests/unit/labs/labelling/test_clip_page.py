@@ -272,11 +272,15 @@ def test_labels_that_an_older_copy_overwrites_are_offered_back(labelling, table,
     table.write_text(older.replace(f"{corrected},", f"{corrected},down"))
     page.wait_for_selector(f"#lost:has-text('{lost}')")
     page = open_page(Labelling(ClipFolder(table.parent)))  # The offer outlasts a restart.
+    for _ in range(2):
+        page.click(f"#losses label:has-text('{corrected}')")
+    assert page.locator("#losses :focus").count() == 0
     with page.expect_navigation():
         page.click("#restore")
     assert labels_in(table) == {"0.avi": "right", lost: "right", corrected: "down"}
 
     table.write_text(table.read_text().replace("0.avi,right", "0.avi,"))
+    page.wait_for_selector("#losses :text('0.avi')")
     page.click("#discard")
     page.wait_for_selector("#lost", state="hidden")
     assert page.evaluate("answered('lost')") == []

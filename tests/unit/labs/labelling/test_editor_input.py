@@ -81,6 +81,11 @@ def test_edits_that_an_older_copy_overwrites_are_offered_back(editor):
     page.wait_until_shown()
 
     assert [event[:2] for event in saved()] == [(1, 3), (4, 6), (7, 8.5)]
+    page.tab.check("#losses input")
+    with page.tab.expect_navigation():
+        page.tab.click("#restore")
+    page.wait_until_shown()
+    assert [event[:2] for event in saved()] == [(1, 3), (4, 6), (7, 8)]
     assert page.ask("answered('lost')") == []
 
 

@@ -1,6 +1,7 @@
-"""Restoring lost labels never undoes a correction, and never labels another video."""
+"""Restoring lost labels misses none, undoes no correction unasked, and labels no other video."""
 
 import json
+import shutil
 from pathlib import Path
 
 import pytest
@@ -38,20 +39,42 @@ def edit(handlers, removed, added):
     post(handlers, "edit/<int:index>", {"removed": removed, "added": added}, index=0)
 
 
-def restore(handlers):
-    """Restore all that is offered; return the table's rows."""
-    post(handlers, "lost", {"keys": handlers["GET lost"]().json, "should_restore": True})
-    assert handlers["GET lost"]().json == []
+def list_ticks(handlers):
+    return [is_ticked for _, is_ticked in handlers["GET lost"]().json]
+
+
+def restore(handlers, ticks_all=False):
+    """Restore what is ticked; return the table's rows."""
+    texts = [text for text, is_ticked in handlers["GET lost"]().json if is_ticked or ticks_all]
+    post(handlers, "lost", {"texts": texts, "should_restore": True})
+    assert not any(list_ticks(handlers))
     return sorted(TABLE.read_text().splitlines()[1:])
 
 
-def test_a_bout_with_a_corrected_start_is_not_lost():
+def open_clips(*labels):
+    labelling = Labelling(ClipFolder(Path()))
+    for label in labels:
+        labelling.give(GivenLabel(0, label))
+    return label_handlers(labelling, "")
+
+
+def test_a_bout_with_a_corrected_start_is_replaced_only_if_ticked():
     editor = open_editor()
     edit(editor, [], [(1, 3, "sit"), (2, 4, "dig"), (3.5, 6, "sit")])
 
     TABLE.write_text(f"{HEADER}\na.avi,1.5,3,sit\n")
 
     assert restore(editor) == ["a.avi,1.5,3,sit", "a.avi,2,4,dig", "a.avi,3.5,6,sit"]
+    assert restore(editor, True) == ["a.avi,1,3,sit", "a.avi,2,4,dig", "a.avi,3.5,6,sit"]
+
+
+def test_a_bout_is_offered_although_another_row_has_its_start():
+    editor = open_editor()
+    edit(editor, [], [(0, 4, "rear")])
+
+    TABLE.write_text(f"{HEADER}\na.avi,0,9,light\n")
+
+    assert list_ticks(editor) == [False]
 
 
 def test_an_older_copy_with_a_new_column_is_no_correction():
@@ -70,6 +93,7 @@ def test_a_restored_mark_has_its_latest_classes():
     edit(editor, [], [(0.5, 8, "nothing", {"reviewed_classes": '["sit"]'})])
     for route in ("class", "absent"):
         post(editor, route, {"name": "dig"})
+    assert list_ticks(editor) == []
     rows = restore(editor)
 
     TABLE.write_text(older)
@@ -87,14 +111,54 @@ def test_bouts_are_not_restored_to_a_video_that_took_over_the_name():
     assert restore(open_editor()) == ["a.avi,7,8,dig", "b.avi,1,3,sit"]
 
 
-def test_a_corrected_label_is_restored_as_corrected():
+def test_a_label_is_offered_although_the_older_copy_renames_its_class():
+    TABLE.write_text("video,label\na.avi,walk\n")
+    page = open_clips("rear")
+
+    TABLE.write_text("video,label\na.avi,walking\n")
+
+    assert restore(page) == ["a.avi,walking"]
+    assert restore(page, True) == ["a.avi,rear"]
+
+
+def test_restore_leaves_a_label_that_has_changed_since_it_was_offered():
     TABLE.write_text(older := "video,label\na.avi,\n")
-    labelling = Labelling(ClipFolder(Path()))
-    handlers = label_handlers(labelling, "")
-    labelling.give(GivenLabel(0, "sit"))
-    TABLE.write_text("video,label\na.avi,dig\n")
-    assert restore(handlers) == ["a.avi,dig"]
+    page = open_clips("rear")
+    TABLE.write_text(older)
+    ((text, _),) = page["GET lost"]().json
+
+    TABLE.write_text(newer := "video,label\na.avi,dig\n")
+    post(page, "lost", {"texts": [text], "should_restore": True})
+
+    assert TABLE.read_text() == newer
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+@pytest.mark.parametrize("is_clip", [False, True])
+def test_the_offer_follows_the_content_of_a_copied_video(
+    is_clip, is_replaced, tmp_path_factory, monkeypatch
+):
+    TABLE.write_text(older := "video,label\na.avi,\n" if is_clip else f"{HEADER}\n")
+    if is_clip:
+        open_clips("rear")
+    else:
+        edit(open_editor(), [], [(2, 4, "rear")])
+    copy = tmp_path_factory.mktemp("copy") / "study"
+    monkeypatch.chdir(shutil.copytree(Path(), copy, copy_function=shutil.copy))
 
     TABLE.write_text(older)
+    if is_replaced:
+        write_clip(Path("a.avi"), "right", 10)
 
-    assert restore(handlers) == ["a.avi,dig"]
+    assert list_ticks(open_clips() if is_clip else open_editor()) == ([] if is_replaced else [True])
+
+
+def test_the_journal_does_not_grow_with_repeated_edits():
+    TABLE.write_text("video,label\na.avi,\n")
+    open_clips("rear", "walk", "rear")
+    (journal,) = Path().rglob("*.journal")
+    size = journal.stat().st_size
+
+    open_clips("walk", "rear")
+
+    assert journal.stat().st_size == size

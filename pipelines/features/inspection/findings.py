@@ -22,9 +22,9 @@ from pipelines.video.probed_files import ProbedFile
 
 COLUMNS = ("video", "duplicate_of", "cluster", "outlier_score", "x", "y", "remark")
 BLACK, MOTIONLESS, NEARLY_STILL = STILL_REMARKS = "black", "motionless", "nearly still"
-# Frames are compared at this size (height, width) and rate, after a blur that removes noise.
-FRAME_SIZE, FPS, BLUR_PX = (120, 160), 5.0, 3
-MAX_BLACK, MAX_STILL_CHANGE, MAX_FROZEN_CHANGE = 16, 6, 3  # in grey levels
+# Frames are compared at these sizes (height, width) and this rate, after a blur that removes noise.
+SIZES, FPS, BLUR_PX = ((120, 160), (480, 640)), 5.0, 3  # The larger size shows small subjects.
+MAX_BLACK, MAX_STILL_CHANGE, MAX_FROZEN_CHANGE, MAX_FINE_CHANGE = 16, 6, 3, 20  # in grey levels
 
 
 def inspect_collection(
@@ -71,13 +71,14 @@ def _describe_frames(path: Path, may_be_still: bool) -> str:
     """Return `BLACK`, `MOTIONLESS` or "". Decoding stops as soon as both are ruled out."""
     first, is_black, is_still = None, True, True
     max_change = MAX_STILL_CHANGE if may_be_still else MAX_FROZEN_CHANGE  # spares faint subjects
-    with VideoReader(path, FRAME_SIZE, FPS, min_frames=1) as reader:
+    with VideoReader(path, SIZES[0], FPS, min_frames=1) as reader:
         for _, frame in reader.deferred():
-            grey = cv2.blur(frame.grey(FRAME_SIZE), (BLUR_PX, BLUR_PX))
-            first = grey if first is None else first
-            is_black &= int(grey.max()) <= MAX_BLACK
-            is_still &= int(cv2.absdiff(grey, first).max()) <= max_change
-            if not (is_black or is_still):
+            greys = [cv2.blur(frame.grey(size), (BLUR_PX, BLUR_PX)) for size in SIZES]
+            first = greys if first is None else first
+            change, fine_change = (int(cv2.absdiff(greys[n], first[n]).max()) for n in (0, 1))
+            is_black &= int(greys[0].max()) <= MAX_BLACK and change <= MAX_STILL_CHANGE
+            is_still &= change <= max_change
+            if fine_change > MAX_FINE_CHANGE or not (is_black or is_still):
                 return ""
     return BLACK if is_black else MOTIONLESS
 

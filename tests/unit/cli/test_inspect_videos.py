@@ -68,6 +68,19 @@ def test_a_frozen_frame_is_motionless_despite_its_features_but_a_faint_subject_i
     assert table.index[table["cluster"].isna()].tolist() == ["videos/frozen.mp4"]
 
 
+@pytest.mark.parametrize(
+    ("background", "subject", "side_px"), [(200, 140, 4), (3, 200, 3), (4, 14, 100)]
+)
+def test_a_small_or_dark_subject_is_neither_motionless_nor_black(background, subject, side_px):
+    frames = np.full((8, 720, 1280), background, "u1")
+    for step, frame in enumerate(frames):
+        frame[300 : 300 + side_px, 10 * step : 10 * step + side_px] = subject
+
+    table = inspected(write_h264(Path("animal.mp4"), frames))
+
+    assert table["remark"].item() in ("", "nearly still")
+
+
 def test_a_fault_is_not_shown_again_as_an_outlier():
     write(Path("videos/black.avi"), [np.zeros((72, 96, 3), "u1")] * 20)
 

@@ -67,7 +67,7 @@ def _largest(scores: FloatArray, count: int) -> IntArray:
 
 def outlier_scores(vectors: FloatArray) -> FloatArray:
     """Return each vector's cosine distance to its k-th nearest neighbour."""
-    k = min(NUM_OUTLIER_NEIGHBOURS, (len(vectors) + 1) // 2)
+    k = min(NUM_OUTLIER_NEIGHBOURS, max(1, len(vectors) // 2))
     _, similarities = nearest_neighbours(vectors, k)
     return np.nan_to_num(1 - similarities[:, -1], posinf=0).clip(0)
 

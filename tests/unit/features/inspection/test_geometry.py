@@ -41,8 +41,9 @@ def test_five_similar_outliers_do_not_hide_each_other_among_varied_videos():
     assert sorted(np.argsort(-scores)[:5]) == [*range(5)]
 
 
-def test_an_outlier_among_few_videos_does_not_raise_the_other_scores():
-    scores = geometry.outlier_scores(np.vstack([blobs(1, 1, seed=1), blobs(1, 4)]))
+@pytest.mark.parametrize("num_inliers", [2, 3, 4, 11])
+def test_an_outlier_among_few_videos_does_not_raise_the_other_scores(num_inliers):
+    scores = geometry.outlier_scores(np.vstack([blobs(1, 1, seed=1), blobs(1, num_inliers)]))
 
     assert scores[0] > 5 * scores[1:].max()
     assert geometry.outlier_scores(blobs(1, 1)).tolist() == [0]

@@ -20,6 +20,7 @@ STEP_SECONDS, NUM_ALIGNED_FRAMES = 0.2, 64
 # In grey levels, and of the frames. The thumbnails of small frames average less noise away.
 MAX_ERROR, MAX_DIFFERING_SHARE, SMALL_SIDE_PX = 12, 0.05, 64
 SAME_LENGTH_SECONDS = 0.15  # Re-encoding may add or drop a few frames.
+MAX_SECONDS = 90 * 60  # Comparing frames takes about 1 GB an hour; longer files need equal bytes.
 
 
 def find_copies(files: Sequence[ProbedFile], vectors: FloatArray) -> dict[str, str]:
@@ -54,7 +55,8 @@ def find_copies(files: Sequence[ProbedFile], vectors: FloatArray) -> dict[str, s
 def _find_source(file: ProbedFile, candidates: Sequence[ProbedFile]) -> str:
     """Return the id of the first candidate that contains all of a file, or ""."""
     video = Videos(Path(), [file])
-    if not (thumbnails := video.thumbnails(file)):
+    candidates = [clip for clip in candidates if clip.duration_seconds <= MAX_SECONDS]
+    if not (candidates and (thumbnails := video.thumbnails(file))):
         return ""
     max_error = MAX_ERROR * max(1, SMALL_SIDE_PX / min(file.height, file.width))
     clips = [

@@ -34,6 +34,21 @@ def test_the_original_is_the_longest_and_largest_file_and_no_link():
     assert copies() == dict.fromkeys(["small", "trimmed", "same", "link"], "z_whole")
 
 
+def test_long_recordings_are_compared_only_by_checksum(monkeypatch):
+    monkeypatch.setattr("pipelines.features.inspection.copies.MAX_SECONDS", 4)
+    write(Path("day1.avi"), footage(0, 5))
+    write(Path("day2.avi"), footage(1, 5))
+    shutil.copy("day1.avi", "day1_copy.avi")
+    write(Path("clip.avi"), footage(2, 2))
+
+    assert copies() == {"day1_copy": "day1"}
+    assert not [*Path().rglob("*.npz")]
+
+    write(Path("small.avi"), converted(footage(2, 2), 15), fps=15)
+
+    assert copies() == {"day1_copy": "day1", "small": "clip"}
+
+
 def test_videos_that_share_only_a_part_are_no_copies():
     intro, outro, recording = footage(0, 2), footage(1, 2), footage(4, 9)
     for seed in (2, 3):

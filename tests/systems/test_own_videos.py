@@ -203,6 +203,7 @@ def test_a_copied_project_saves_labels_and_answers(copy):
         request("label", clip=0, label="跳")
     assert "跳" in {*pd.read_csv(copy / CLIPS / "annotations.csv")["label"]}
 
+    (copy / "observer.csv").unlink(missing_ok=True)  # It names the video, so we would be asked.
     with served(copy, "label", "new/Tag 9.avi") as request:
         request("edit/0", removed=[], added=[{"start": 5, "end": 9, "label": "hüpfen"}])
         assert request("sheet/0/0/0/0")

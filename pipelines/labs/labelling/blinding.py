@@ -10,6 +10,7 @@ from pipelines.io.atomic import update_file, write_bytes
 from pipelines.io.errors import OutdatedEditError, PipelineError
 from pipelines.io.file_identity import digest_of
 from pipelines.labs.annotations.observed_file import digest_recording, observed_path
+from pipelines.labs.labelling.event_journal import open_journal
 from pipelines.labs.labelling.local_server import Handler
 from pipelines.labs.labelling.playlist import Playlist, PlaylistItem
 from pipelines.labs.studies.earlier_reviews import ReviewedRecording
@@ -39,7 +40,10 @@ def record_blinding(item: PlaylistItem) -> None:
             if videos.get(name) != item.path or recording.is_blind == bool(item.alias):
                 continue
             review = SearchTable(path)
-            if recording.is_blind or not ReviewedRecording(review, name).has_corrections:
+            # Lost edits count too, since the user may restore them.
+            if recording.is_blind or not (
+                ReviewedRecording(review, name).has_corrections or open_journal(item).find_lost()
+            ):
                 review.recordings[name].is_blind = bool(item.alias)
                 write_bytes(observed_path(path), review.sidecar.encode())
 

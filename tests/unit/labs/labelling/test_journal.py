@@ -10,7 +10,10 @@ from pipelines.labs.labelling.annotate_recording import Editor
 from pipelines.labs.labelling.label_clips import GivenLabel, Labelling, label_handlers
 from pipelines.labs.labelling.labelled_clips import ClipFolder
 from pipelines.labs.labelling.playlist import open_annotations
+from pipelines.labs.labelling.review import open_review
+from pipelines.labs.studies.search_tables import require_sidecar
 from pipelines.settings.datasets import CsvOptions
+from tests.searches import searched, write_search
 from tests.unit.labs.labelling.conftest import write_clip
 
 TABLE, HEADER = Path("annotations.csv"), "video,start,end,label"
@@ -162,3 +165,24 @@ def test_the_journal_does_not_grow_with_repeated_edits():
     open_clips("walk", "rear")
 
     assert journal.stat().st_size == size
+
+
+@pytest.mark.parametrize("first_alias", ["", "X7"])
+def test_a_review_is_blind_only_if_its_restored_edits_were(first_alias):
+    write_search(Path("events.csv"), searched("a.avi", (1, 2, "groom", 0.9)))
+    review = open_review(Path("events.csv"))
+    (item,) = review.items
+    first, second = (
+        Editor(review._replace(items=[item._replace(alias=alias)]), "").list_handlers()
+        for alias in (first_alias, "X7")
+    )
+    older = item.table.path.read_text()
+    edit(first, [], [(3, 4, "groom")])
+
+    item.table.path.write_text(older)
+    edit(second, [], [(6, 7, "groom")])
+    ((text, _),) = second["GET lost"]().json
+    post(second, "lost", {"texts": [text], "should_restore": True})
+
+    (recording,) = require_sidecar(item.table.path).recordings.values()
+    assert recording.is_blind == bool(first_alias)

@@ -136,15 +136,16 @@ def _ask_for_columns(
     # An id whose value determines the label identifies a class, not an animal.
     ids = {name: texts for name, texts in by_kind["id"].items() if not _determines(texts, labels)}
     columns = by_kind["subject"] | by_kind["recording"]
-    # An earlier answer `scene` doesn't hold once a column names enough animals or recordings.
-    has_names = any(len({*texts.values()}) >= MIN_UNITS for texts in columns.values())
-    neither = ("group",) if groups else () if has_names else ("scene",)
     if groups:
         # A column that restates the classes, such as the species, can't be held out.
         columns = {name: texts for name, texts in columns.items() if not _restates(texts, labels)}
         # `group` may be a copy of a column, and new rows may have only that column.
         origins = (ids | by_kind["unclear"]).items()
         columns |= {name: texts for name, texts in origins if groups.items() <= texts.items()}
+    # An earlier answer doesn't hold once a column names enough animals, or for `scene` recordings.
+    headings = columns.keys() & by_kind["subject"] if groups else columns
+    has_names = any(len({*columns[heading].values()}) >= MIN_UNITS for heading in headings)
+    neither = () if has_names else ("group" if groups else "scene",)
     columns = columns or ({} if groups else by_kind["unclear"] or ids)
     answers = StudyFile(Path(options.root))
     answer = answers.get("independent")

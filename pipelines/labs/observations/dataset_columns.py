@@ -6,7 +6,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from pipelines.io.errors import ConfigError
+from pipelines.io.errors import ConfigError, option
+from pipelines.labs.annotations.columns import title
 from pipelines.labs.datasets.recordings import AnnotatedDataset, Recording
 from pipelines.labs.features.step_source import video_digest
 from pipelines.labs.observations.independence import (
@@ -100,12 +101,19 @@ def group_by_units(dataset: AnnotatedDataset, root: str, independent: str = "") 
     groups = find_units(paths, group_cells, GROUP)
     num_named = len({one.group for one in recordings if one.group != one.path})
     keeps_groups = num_named >= MIN_UNITS
-    is_divided = (
-        len({(groups.by_video[path], units.by_video[path]) for path in paths}) > groups.number
-    )
-    if independent and is_divided and 1 < num_named < MIN_UNITS:  # Animals, or treatments?
+    if independent and _divides(units, groups) and 1 < num_named < MIN_UNITS:  # Or treatments?
         keeps_groups = ask_for_dataset_units(dataset, root).column == GROUP
     merged = _join_units(recordings, root, units, group_cells if keeps_groups else (), sessions)
+    if keeps_groups and _divides(merged, groups) and _are_testable(recordings, merged):
+        # The units cut across the groups, so only one of them can be held out: the animals.
+        if ask_for_dataset_units(dataset, root).column == GROUP:
+            merged = _join_units(recordings, root, groups, sessions)
+        elif title(units.column).role != "subject":
+            raise ConfigError(
+                f"{root}: {units.column} cuts across group, so folds can hold out only one of "
+                "them. If group names the animals, write `independent: group` into study.yaml. "
+                f"If not, rename group, or choose a column with {option('folds')}"
+            )
     if merged.by_video == groups.by_video or not _are_testable(recordings, merged):
         return Folds(recordings, "", units)
     has_groups = any(recording.group != recording.path for recording in recordings)
@@ -125,6 +133,11 @@ def _join_units(
         if _are_testable(recordings, joined := find_units(paths, links, GROUP)):
             units = joined
     return units
+
+
+def _divides(units: Units, groups: Units) -> bool:
+    pairs = {(group, units.by_video[path]) for path, group in groups.by_video.items()}
+    return len(pairs) > groups.number
 
 
 def _are_testable(recordings: Iterable[Recording], units: Units) -> bool:

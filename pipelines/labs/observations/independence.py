@@ -71,10 +71,15 @@ def _ask_for_column(
     videos: Collection[str], columns: Mapping[str, Column], answers: StudyFile
 ) -> str:
     animals = {name: column for name, column in columns.items() if title(name).role == "subject"}
-    # An earlier answer `video` doesn't hold once a column names animals that recur.
-    do_recur = any(MIN_UNITS <= _count_components(c) < len(_join(c)) for c in animals.values())
+    # An earlier answer doesn't hold once a column names animals that it would divide.
+    partitions = {VIDEO: {video: video for video in videos}, GROUP: _join(columns.get(GROUP, {}))}
+    dividing = [
+        name
+        for name, by_video in partitions.items()
+        if any(_divides_animals(by_video, column) for column in animals.values())
+    ]
     stored = answers.get("independent")
-    is_stale = do_recur and stored.casefold() == VIDEO
+    is_stale = stored.casefold() in dividing
     if stored and not stored.startswith("<") and not is_stale:
         return stored
     readings = dict[object, str]()  # A column for each way to group the videos.
@@ -101,11 +106,22 @@ def _ask_for_column(
         "Which column names the independent units, such as animals or litters, but never "
         f"treatments? {counts}, and video gives {len(videos)}"
     )
-    if do_recur:
-        text += f". Since animals recur, only {option('independent')} can choose video"
+    if dividing:
+        text += (
+            f". Since animals recur, only {option('independent')} can choose "
+            f"{' or '.join(dividing)}. Give different animals different names"
+        )
     names = dict.fromkeys([*candidates, VIDEO, *columns])
-    choices = tuple(name for name in names if not (do_recur and name == VIDEO))
+    choices = tuple(name for name in names if name not in dividing)
     raise OpenQuestionsError(answers.path, [Question("independent", "", text, choices)])
+
+
+def _divides_animals(by_video: Mapping[str, str], animals: Column) -> bool:
+    """Return whether an animal is in several units. A few names may be roles or species."""
+    return _count_components(animals) >= MIN_UNITS and any(
+        len({by_video[video] for video in linked if video in by_video}) > 1
+        for linked in animals.values()
+    )
 
 
 def read_from_names(videos: Iterable[str], cells: Collection[Cell]) -> dict[str, str]:

@@ -248,9 +248,12 @@ def test_generated_splits_test_every_clip_with_its_group(columns, column, group_
     assert len({*map(tuple, folds)}) == min(5, 24 // group_size)
 
 
-def test_the_answer_scene_does_not_hide_a_new_column_of_animals():
-    write_columns(mouse=named("m", 3), split1=lambda number: "train" if number < 16 else "test")
-    Path("clips/study.yaml").write_text("independent: scene")
+@pytest.mark.parametrize(
+    ("answer", "columns"), [("scene", {}), ("group", {"group": named("g", 2)})]
+)
+def test_an_earlier_answer_does_not_hide_a_new_column_of_animals(answer, columns):
+    write_columns(mouse=named("m", 3), split1=lambda n: "train" if n < 16 else "test", **columns)
+    Path("clips/study.yaml").write_text(f"independent: {answer}")
 
     assert withheld() == {"15.avi"}
 

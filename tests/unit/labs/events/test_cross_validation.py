@@ -146,6 +146,32 @@ def test_a_group_that_may_hold_treatments_is_asked_about(mice, column, num_folds
     assert len({*list_folds(mice, independent)}) == num_folds
 
 
+def write_crossed(column):
+    """Write six videos in five groups, which the two values of `column` all link."""
+    Path("mice.boris").unlink()
+    cells = ["a1,1,x", "a2,1,y", "b1,2,x", "b2,3,y", "c1,4,x", "c2,5,y"]
+    lines = [f"{row.replace(',', '.mp4,g', 1)},0,2,groom" for row in cells]
+    Path("annotations.csv").write_text("\n".join([f"video,group,{column},start,end,label", *lines]))
+
+
+def test_folds_keep_the_groups_if_the_chosen_unit_cuts_across_them(mice):
+    write_crossed("day")
+
+    assert list_folds(mice, "day") == ["g1", "g1", "g2", "g3", "g4", "g5"]
+    Path("study.yaml").write_text("independent: day")
+    with pytest.raises(ConfigError, match="folds"):
+        list_folds(mice)
+
+
+@pytest.mark.parametrize(("column", "num_folds"), [("subject", 2), ("group", 5)])
+def test_subjects_that_cut_across_the_groups_are_asked_about(mice, column, num_folds):
+    write_crossed("subject")
+
+    answer_all(partial(list_folds, mice, "subject"), column)
+
+    assert len({*list_folds(mice, "subject")}) == num_folds
+
+
 def test_copies_of_a_video_are_in_one_fold(mice):
     write_groups(a1="", a2="", b1="")
     Path("a2.mp4").write_text("a1")

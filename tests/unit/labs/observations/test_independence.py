@@ -189,14 +189,16 @@ def test_a_missing_value_is_asked_for(tmp_path, missing, column, independent):
     assert (question.item[-1], ask().by_video["6"], ask().number) == ("6", "1", 5)
 
 
-def test_the_answer_video_is_asked_again_once_animals_recur(tmp_path):
-    (tmp_path / "study.yaml").write_text("independent: video")
+@pytest.mark.parametrize("stored", ["video", "group"])
+def test_an_answer_that_divides_animals_is_asked_again(tmp_path, stored):
+    (tmp_path / "study.yaml").write_text(f"independent: {stored}")
     cells = [(video, "mouse", mouse) for video, mouse in zip(EACH, TWICE, strict=True)]
+    cells += [(video, "group", f"day{number % 3}") for number, video in enumerate(EACH)]
     ask = partial(ask_for_units, EACH, cells, tmp_path)
 
     (question,) = answer_all(ask, "mouse")
 
-    assert "video" not in question.choices
+    assert stored not in question.choices
     assert (ask().number, ask("video").number) == (6, 12)
 
 

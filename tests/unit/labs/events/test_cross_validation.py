@@ -276,7 +276,7 @@ def test_marks_without_times_replace_no_events(tmp_path, monkeypatch, source, la
     Path("intervals.csv").write_text(f"video,start,end,label\na.avi,,,{label}\n")
     Path("sessions.csv").write_text("video,start,treatment\na.avi,10:30,nothing\n")
 
-    with pytest.raises(ConfigError, match=r"intervals\.csv: <ignore>"):
+    with pytest.raises(ConfigError, match=r"intervals\.csv: <skip_unreadable>"):
         time_budget(".")
-    Path("study.yaml").write_text("files: {intervals.csv: ignore}")
+    Path("study.yaml").write_text("files: {intervals.csv: skip_unreadable}")
     assert time_budget(".")["total"].sum() == 3

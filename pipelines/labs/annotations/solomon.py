@@ -3,7 +3,7 @@
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import chain, combinations
+from itertools import chain
 from pathlib import Path
 
 from pipelines.io.errors import DatasetError, listed
@@ -70,16 +70,17 @@ class CategorySteps(StudySteps):
 
         If one sheet has the columns Dog and Owner, then `sit` in a sheet with only Dog is also
         named `Dog sit`, and that sheet counts as not labelled for `Owner call`. ELAN's tiers are
-        treated like columns, but two tiers affect each other only if some file has both.
+        treated like columns, except between different templates that have a class in common.
         """
         study = _StudyCategories([*filter(_get_categories, chain(observations, *compared))])
         assumptions += study.report_pooled_classes()
-        aligned = [
-            study.align(observation, assumptions) if _get_categories(observation) else observation
+        in_study = {category_key(title) for part in observations for title in _get_categories(part)}
+        return [
+            study.align(observation, in_study, assumptions)
+            if _get_categories(observation)
+            else observation
             for observation in observations
         ]
-        assumptions += _report_other_templates(aligned)
-        return aligned
 
 
 class _StudyCategories:
@@ -117,7 +118,9 @@ class _StudyCategories:
                 text = f"{label} occurs under the titles {titles}, and is one class. {_REMEDY}"
                 yield Assumption("class", text)
 
-    def align(self, observation: Observation, assumptions: list[Assumption]) -> Observation:
+    def align(
+        self, observation: Observation, in_study: set[str], assumptions: list[Assumption]
+    ) -> Observation:
         """Rename an observation's classes; set those of the columns that it lacks to unlabelled."""
         categories = _get_categories(observation)
         new_labels = {
@@ -131,31 +134,13 @@ class _StudyCategories:
         renamed = observation.renamed(new_labels, {})
         coded = {*map(class_key, renamed.behaviours)}
         present = {*map(category_key, categories)}
-        missing = {related for key in present for related in self._related[key]} - present
+        template = {related for key in present for related in self._related[key]}
+        # Tiers may be named after each file's animal or observer. Templates then share classes.
+        synonyms = set[str]().union(*(keys for keys in self._by_class.values() if keys & template))
+        foreign = in_study.difference(*(self._related[key] for key in synonyms)) if coded else set()
         return renamed.without_behaviours(
             label
             for label, keys in self._by_class.items()
-            if keys & missing and not keys & present and class_key(label) not in coded
+            if not keys & present and class_key(label) not in coded
+            if keys & (template | foreign)
         )
-
-
-def _report_other_templates(observations: Observations) -> Iterator[Assumption]:
-    """Warn where two ELAN files share no tier or class, and get zeros for each other's classes."""
-    tiers, classes = defaultdict[Path, set[str]](set), defaultdict[Path, set[str]](set)
-    for observation in observations:
-        categories = _get_categories(observation)
-        if categories and not observation.origin and not observation.scheme.is_closed:
-            tiers[observation.file].update(map(category_key, categories))
-            classes[observation.file] |= observation.coded_behaviours
-    templates: dict[frozenset[str], tuple[Path, set[str]]] = {}
-    for file in sorted(tiers):
-        templates.setdefault(frozenset(tiers[file]), (file, set()))[1].update(classes[file])
-    for first, second in combinations(templates, 2):
-        (file, labels), (other, other_labels) = templates[first], templates[second]
-        if first.isdisjoint(second) and labels and other_labels and labels.isdisjoint(other_labels):
-            yield Assumption(
-                "class",
-                f"{file} and {other} have no tier in common, but each counts as observed for the "
-                "classes of the other. If it was not, read them separately, or select with --tiers",
-            )
-            return

@@ -44,6 +44,7 @@ from pipelines.labs.observations.reading import report_duration
 from pipelines.labs.observations.scored_recording import ScoredRecording
 from pipelines.labs.observations.subjects import (
     add_subjects,
+    ask_about_animal,
     find_markers,
     find_subjectless,
     name_subjectless,
@@ -52,7 +53,9 @@ from pipelines.labs.observations.subjects import (
 )
 from pipelines.labs.observations.variables import ADD_EMPTY, VariableTable, list_cells
 from pipelines.labs.studies.study import Study, StudySource, read_studies
-from pipelines.labs.studies.study_recordings import reconcile, unify_spellings
+from pipelines.labs.studies.study_file import StudyFile
+from pipelines.labs.studies.study_recordings import NOT_OBSERVED, reconcile, unify_spellings
+from pipelines.labs.studies.study_scope import SKIP
 from pipelines.labs.studies.study_time import (
     check_player_times,
     measure_duration,
@@ -247,7 +250,8 @@ def read_pairs(
             raise DatasetError(
                 "\n".join([f"{files} can't be compared", *skipped_notes(skipped)[:3]])
             )
-        scored = [*_score_sides(joined_chapters(recordings), assumptions)]
+        all_answers = [study.answers for study in studies]
+        scored = [*_score_sides(joined_chapters(recordings), all_answers, assumptions)]
     units = _find_units(scored, variables, independent, first.path)
     scored, notes = _keep_reviewed(scored)
     pairs, left_out = _pairs(scored)
@@ -316,8 +320,18 @@ def _match_recordings(
         [*study.recordings, *whole_recordings(study.skipped, study.recordings)] for study in studies
     )
     matches = matching_names(first_names, second_names)
+    # The user may have said that a missing video is not its namesake in another folder.
+    matches = [
+        names
+        for names in matches
+        if not are_in_sibling_folders(*names)
+        or all(
+            study.answers.get("unusable_videos", study.answers.name(name)) != SKIP
+            for study, name in zip(studies, names, strict=True)
+        )
+    ]
     doubtful = [names for names in matches if are_in_sibling_folders(*names)]
-    if not matches and len(first_names) == len(second_names) == 1:
+    if not matching_names(first_names, second_names) and len(first_names) == len(second_names) == 1:
         matches = doubtful = [(first_names[0], second_names[0])]
     if not matches:
         raise DatasetError(
@@ -348,7 +362,7 @@ class _ScoredSides(NamedTuple):
 
 
 def _score_sides(
-    recordings: Sequence[Sides], assumptions: list[Assumption]
+    recordings: Sequence[Sides], all_answers: Sequence[StudyFile], assumptions: list[Assumption]
 ) -> Iterator[_ScoredSides]:
     """Tabulate each recording for both observers, with the animals that either of them has."""
     studies = [[sides[index] for _, sides in recordings] for index in (0, 1)]
@@ -363,7 +377,14 @@ def _score_sides(
             continue
         both, animals = [*chain(*sides)], sorted(list_subjects(chain(*with_subjects)))
         subjectless = find_subjectless(both, markers)
-        scored = [score_animals(side, labels, animals, subjectless, markers) for side in sides]
+        scored = []
+        for side, answers in zip(sides, all_answers, strict=True):
+            unseen = {*animals} - {*list_subjects(side)} if any(list_subjects(side)) else set()
+            absent = {
+                a for a in unseen if ask_about_animal(a, name, answers, False) == NOT_OBSERVED
+            }
+            watched = [animal for animal in animals if animal not in absent]
+            scored.append(score_animals(side, labels, watched, subjectless, markers))
         text = "compared as observed, with no events. If it was absent, list those present"
         presumed = {*scored[0].observed.subjects} & {*scored[1].observed.subjects}
         presumed -= {"", *list_subjects(both)}

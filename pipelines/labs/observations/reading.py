@@ -32,6 +32,7 @@ from pipelines.labs.observations.trials import (
 from pipelines.labs.observations.variables import VariableTable
 from pipelines.labs.studies.study import Study, StudySource, read_study
 from pipelines.labs.studies.study_file import Question, StudyFile
+from pipelines.labs.studies.study_scope import SKIP
 from pipelines.labs.studies.study_time import (
     Duration,
     check_player_times,
@@ -106,7 +107,7 @@ def read_observations(
         included = [name for name in durations if durations[name].name not in excluded]
         for name, problem in unusable.items():
             text = f"{name}: {problem}. Or leave it out:"
-            answers.ask(Question("unusable_videos", answers.name(name), text, ("skip",), name))
+            answers.ask(Question("unusable_videos", answers.name(name), text, (SKIP,), name))
         answers.check_answered(
             {*included, *selected, *name_of.keys() - excluded} if select else None
         )

@@ -152,7 +152,9 @@ def add_subjects(
         }.get(zeros, presumed or (coded if strangers else usual))
         if answers and coded and not zeros:
             unseen = sorted(watched - coded - stated - {""})
-            watched -= {name for name in unseen if not _has_zeros(name, observation.video, answers)}
+            watched -= {
+                n for n in unseen if ask_about_animal(n, observation.video, answers) != ZERO
+            }
         return observation._replace(subjects=tuple(sorted(watched)), has_guessed_subjects=True)
 
     return [
@@ -161,10 +163,10 @@ def add_subjects(
     ]
 
 
-def _has_zeros(animal: str, video: str, answers: StudyFile) -> bool:
+def ask_about_animal(animal: str, video: str, answers: StudyFile, is_needed: bool = True) -> str:
     text = "These animals have no events, but their companions do. Zero, or not observed?"
     item, choices = f"{animal} in {answers.name(video)}", (ZERO, NOT_OBSERVED)
-    return answers.ask(Question("without_events", item, text, choices, video)) == ZERO
+    return answers.ask(Question("without_events", item, text, choices, video), is_needed)
 
 
 def _unknown_presence(observation: Observation, subjects: Sequence[str]) -> ConfigError:

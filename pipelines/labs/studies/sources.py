@@ -64,15 +64,19 @@ def digest_source(source: Observation, splits_modifiers: bool) -> str:
     return digest_of(ascii([rows, [f"{a:.3f} {b:.3f}" for a, b in source.intervals]]).encode())[:12]
 
 
+def is_chosen(source: Observation, other: Observation, answers: StudyFile) -> bool:
+    """Return whether the user has said to use `source` rather than `other`."""
+    question, names = _make_question(source, other, answers)
+    return answers.ask(question, is_needed=False) == names[0]
+
+
 def drop_replaced(
     sources: Observations, answers: StudyFile, is_selected: Callable[[Observation], bool]
 ) -> list[Observation]:
     """Drop the sources whose rows the editor has copied to its table, unless they have changed."""
 
     def is_selected_loser(source: Observation, other: Observation) -> bool:
-        question, names = _make_question(source, other, answers)
-        is_loser = answers.ask(question, is_needed=False) == names[1]
-        return is_loser and is_selected(source) > is_selected(other)
+        return is_chosen(other, source, answers) and is_selected(source) > is_selected(other)
 
     remaining = [*sources]
     for table in sources:
@@ -166,11 +170,27 @@ def _make_question(
     if changed:
         item += f" ({changed[0].digest})"
         text = "A source has changed since the editor copied its rows. Which counts?"
+    elif _may_be_addition(first, second):
+        # The choice between two versions of one video's bouts doesn't decide this.
+        item += " (no common bout)"
     elif answers.get("several_sources", item) == ADD and _have_overlapping_bouts(first, second):
         # That answer may be from before one of the files got corrections.
         item += " (overlapping bouts)"
         text = "These added sources have overlapping bouts in some videos. Which counts there?"
     return Question("several_sources", item, text, (ADD, *sorted(names)), first.video), names
+
+
+def _may_be_addition(first: Observation, second: Observation) -> bool:
+    """Return whether both have events, but none that the other repeats, retimes or relabels."""
+    if any(source.is_explicit or not source.coded_behaviours for source in (first, second)):
+        return False
+    return not any(
+        _are_close(bout[:2], other[:2], FRAME_SECONDS)
+        or (bout[2:] == other[2:] and bout.start < other.end and other.start < bout.end)
+        for bout in first.events
+        for other in second.events
+        if bout.label != NOTHING
+    )
 
 
 def _have_overlapping_bouts(first: Observation, second: Observation) -> bool:

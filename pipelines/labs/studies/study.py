@@ -52,7 +52,7 @@ from pipelines.labs.studies.annotation_files import (
 )
 from pipelines.labs.studies.review_rounds import drop_searches_with_review, keep_reviewed
 from pipelines.labs.studies.search_tables import add_decisions, report_changed_recordings
-from pipelines.labs.studies.sources import digest_source, name_series
+from pipelines.labs.studies.sources import digest_source, is_chosen, name_series
 from pipelines.labs.studies.study_file import StudyFile
 from pipelines.labs.studies.study_recordings import (
     combine_files,
@@ -67,6 +67,7 @@ from pipelines.labs.studies.study_scope import (
     ask_if_replaced,
     drop_named,
     find_contradicted,
+    find_namesakes,
     is_below,
     list_videos,
     read_outside,
@@ -231,6 +232,8 @@ def _assemble(
     for steps in STUDY_STEPS:
         readings = steps.choose_videos(readings, matcher.list_files_with_video, assumptions)
     matches = _match(matcher, files._replace(readings=readings), source, answers)
+    namesakes = {*find_namesakes(matches.paths, answers)}
+    matches.paths = {key: path for key, path in matches.paths.items() if key not in namesakes}
     for file, reading in readings.items():
         if reading.without_rate and not source.frame_rate:
             videos = {matches.paths.get((file, name)) for name in reading.without_rate}
@@ -257,12 +260,12 @@ def _assemble(
     for steps in STUDY_STEPS:
         observations = steps.name_alike(observations, compared, assumptions)
     observations = _select(
-        _drop_doubtful(observations, paths, source, answers, assumptions), source
+        _drop_doubtful(observations, paths, source, answers, assumptions), source, answers
     )
     observations = [*unify_names(observations, source.selection.splits_modifiers, assumptions)]
     is_budget = not (source.dataset or compared)
-    if is_budget and source.path.is_file():
-        ask_if_replaced(source.path, observations, answers)
+    if not source.dataset and source.path.is_file():
+        ask_if_replaced(source.path, observations, answers, source.other_side)
     unnamed = {*map(Path, contradicted)}
     if not compared or _owns_answers(source, answers, compared):
         unnamed |= _list_unnamed(source, observations, matches, readings, answers)
@@ -486,7 +489,7 @@ def _join(parts: Observations) -> Observation:
     )
 
 
-def _select(observations: Observations, source: StudySource) -> Observations:
+def _select(observations: Observations, source: StudySource, answers: StudyFile) -> Observations:
     names, selected_names = sorted({observation.name for observation in observations} - {""}), set()
     for pattern in source.selection.observations:
         # Brackets are common in names, so they are taken literally.
@@ -499,14 +502,17 @@ def _select(observations: Observations, source: StudySource) -> Observations:
         selected_names.update(fitting)
     if not selected_names:
         return observations
-    digests = defaultdict[tuple[str, bool], set[str]](set)
-    for part in (part for part in observations if part.name):
-        digests[part.video, part.name in selected_names].add(part.digest)
 
-    def is_corrected_copy(part: Observation) -> bool:
-        replaced = {*part.replaces.values()}
-        return bool(replaced & digests[part.video, True]) and not (
-            replaced & digests[part.video, False]
+    def is_corrected_copy(table: Observation) -> bool:
+        replaced = [
+            part
+            for part in observations
+            if part.name and part.digest in table.replaces.values() and part.video == table.video
+        ]
+        selected = [part for part in replaced if part.name in selected_names]
+        return bool(selected) and all(
+            any(part is other or is_chosen(part, other, answers) for part in selected)
+            for other in replaced
         )
 
     return [part for part in observations if part.name in selected_names or is_corrected_copy(part)]

@@ -21,6 +21,7 @@ from pipelines.labs.annotations.observation import (
 from pipelines.labs.annotations.study_steps import Observations
 from pipelines.labs.annotations.table_names import recording_name
 from pipelines.labs.annotations.timed_events import NOTHING, Event
+from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.studies.marked_time import (
     find_marked_part,
     has_table_marks,
@@ -294,7 +295,12 @@ def find_misplaced(observations: Observations, paths: Mapping[str, Path]) -> set
     """Return drug/day1.csv if it is matched to control/day1.mp4, but others are beside theirs."""
     pairs = {(part.file, paths[part.video]) for part in observations if part.video in paths}
     folders = {path: path.parent.resolve() for pair in pairs for path in pair}
-    with_both = {folders[file] for file, video in pairs if folders[file] == folders[video]}
+    # The editor puts its table beside the videos, wherever the other annotations are.
+    with_both = {
+        folders[file]
+        for file, video in pairs
+        if folders[file] == folders[video] and file.name != USUAL_TABLE
+    }
     return {
         file
         for file, video in pairs

@@ -1,11 +1,12 @@
 """Which files and videos belong to a study, beyond the path that a command was given."""
 
 import os
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import takewhile
-from os.path import isfile
-from pathlib import Path
+from os.path import isdir, isfile
+from pathlib import Path, PurePosixPath
 
 from pipelines.io.errors import PipelineError
 from pipelines.io.system import absolute
@@ -26,10 +27,12 @@ from pipelines.labs.studies.annotation_files import (
 from pipelines.labs.studies.study_file import STUDY_FILE, Question, StudyFile
 from pipelines.labs.studies.study_videos import Mention, RecordingIndex, VideoMatcher, locate
 from pipelines.labs.tracks.track_files import without_track_files
-from pipelines.video.video_files import find_video_files
+from pipelines.video.video_files import find_video_files, plain_path
+from pipelines.video.video_names import are_in_sibling_folders
 
 NO_EVENTS, NOT_ANNOTATED = "no_events", "not_annotated"
-ABOVE = "These files in the folder above name the study's videos. Are they part of the study?"
+SKIP = "skip"
+ABOVE = "These files outside the study's folder name its videos. Are they part of the study?"
 
 
 def is_below(path: Path | str, folder: Path) -> bool:
@@ -37,10 +40,18 @@ def is_below(path: Path | str, folder: Path) -> bool:
 
 
 def list_outside_files(folder: Path, answers: StudyFile) -> list[Path]:
-    """Return the study's files outside `folder`, and those directly in the folder above it."""
+    """Return the study's files outside `folder`, those directly above it, and an outer study's."""
     is_part = absolute(folder) != absolute(answers.folder)
     in_study = list_files(answers.folder) if is_part else []
-    return [*(file for file in in_study if not is_below(file, folder)), *_list_above(answers)]
+    nearby = [*(file for file in in_study if not is_below(file, folder)), *_list_above(answers)]
+    outer = _find_outer_study(answers)
+    in_outer = [f for f in list_files(outer) if not is_below(f, answers.folder)] if outer else []
+    return [*{absolute(file): file for file in (*in_outer, *nearby)}.values()]
+
+
+def _find_outer_study(answers: StudyFile) -> Path | None:
+    outer = StudyFile(Path(os.path.normpath(answers.folder / "..")))
+    return outer.folder if outer.paths else None
 
 
 def _list_above(answers: StudyFile) -> list[Path]:
@@ -64,6 +75,7 @@ def read_outside(
     """Read the files outside `folder` that name a video in it, or one of `videos`."""
     readings, paths = {}, {}
     spellings, matcher = {locate(video): video for video in videos}, VideoMatcher(answers.folder)
+    outer_matcher = VideoMatcher(_find_outer_study(answers) or answers.folder)
     for file in list_outside_files(folder, answers):
         if excluded and is_below(file, excluded):
             continue
@@ -73,7 +85,9 @@ def read_outside(
             reading = read_files(
                 [file], folder, open_file, answers, is_training or is_above
             ).readings
-            matches = matcher.match(reading).paths
+            # A sibling folder may have videos of the same names.
+            is_near = not is_above or is_below(answers.folder, file.parent)
+            matches = (matcher if is_near else outer_matcher).match(reading).paths
         for mention, video in matches.items():
             if locate(video).is_relative_to(folder.resolve()):
                 inner = locate(video).relative_to(folder.resolve())
@@ -93,11 +107,46 @@ def find_tables_above(folder: Path) -> list[Question]:
     return [question for question in answers.questions if question.text == ABOVE]
 
 
-def ask_if_replaced(file: Path, observations: Observations, answers: StudyFile) -> None:
-    """Ask before a budget of one file leaves out the corrections that were made in the editor."""
+def find_namesakes(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterator[Mention]:
+    """Yield drug/a.mp4 if it was matched to control/a.mp4, but the user says it is another video.
+
+    A renamed folder looks the same, so ask only if both folders are on disk or in the annotations.
+    """
+    folders = {mention: PurePosixPath(plain_path(mention[1])).parent for mention in paths}
+    literal = defaultdict[Path, dict[PurePosixPath, str]](dict)
+    videos_by_file = defaultdict[Path, set[Path]](set)
+    for mention, video in paths.items():
+        videos_by_file[mention[0]].add(video)
+        if folders[mention].name.casefold() == video.parent.name.casefold():
+            literal[video.parent][folders[mention]] = mention[1]
+    text = "These videos are missing, but another folder has one of the same name. Is it the same?"
+    for (file, name), video in paths.items():
+        if isfile(file.parent / plain_path(name)):  # noqa: PTH113 - may be too long
+            continue
+        folder, names = folders[file, name], literal[video.parent]
+        # In drug/events.csv, a.mp4 is in drug, if control/events.csv is about other videos.
+        of_twin = videos_by_file.get(video.parent / file.name, {video})
+        if not folder.name and video not in of_twin and file.name != USUAL_TABLE:
+            folder = PurePosixPath(file.parent.name)
+        if folder in names or folder.name in ("", "..") or not video.parent.name:
+            continue
+        sibling = video.parent.parent / folder.name
+        is_on_disk = isdir(sibling) and not sibling.samefile(video.parent)  # noqa: PTH112
+        if is_on_disk or any(are_in_sibling_folders(name, other) for other in names.values()):
+            question = Question("unusable_videos", answers.name(name), text, ("same_video", SKIP))
+            if answers.ask(question) == SKIP:
+                yield file, name
+
+
+def ask_if_replaced(
+    file: Path, observations: Observations, answers: StudyFile, other_side: Path | None
+) -> None:
+    """Ask before one file is read without the corrections that were made in the editor."""
+    if other_side:  # A model is validated by its own detections.
+        observations = [part for part in observations if not part.is_detected]
     folders = {file.parent, answers.folder, *(Path(part.video).parent for part in observations)}
     for table in filter(isfile, sorted(folder / USUAL_TABLE for folder in folders)):
-        content = table.read_bytes()
+        content = b"" if other_side and is_below(table, other_side) else table.read_bytes()
         if any(part.digest.encode() in content for part in observations):
             text = (
                 f"{table} has corrections of this file. Give the study's folder, or read it alone:"

@@ -210,16 +210,6 @@ def test_observers_tiers_that_are_named_in_full_get_advice(caplog):
     assert "no class in common" in caplog.text
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("text", "is_doubtful"), [("look", True), ("sit", False)])
-def test_files_of_different_templates(caplog, text, is_doubtful):
-    write_eaf("lab/day1.eaf", {"posture": bouts("sit")})
-    write_eaf("lab/day2.eaf", {"gaze": bouts(text)})
-
-    counts()
-    assert ("no tier in common" in caplog.text) == is_doubtful
-
-
 @pytest.mark.parametrize("links", [[("day1.avi", 4)], [("side.avi", 1), ("day1.avi", 4)]])
 def test_the_video_before_its_offset_is_not_observed(links):
     write_eaf("lab/a.eaf", {"groom": bouts("")}, links)

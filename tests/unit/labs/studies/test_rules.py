@@ -413,3 +413,111 @@ def test_the_observed_time_of_a_trial_is_listed_by_video():
         [0, 6],
         [10, 20],
     ]
+
+
+@pytest.mark.parametrize("table", ["drug/events.csv", "drug.csv", "control.csv"])
+@pytest.mark.parametrize(
+    ("answer", "totals"), [("skip", {"b groom": 1}), ("same_video", {"a groom": 8, "b groom": 1})]
+)
+def test_a_missing_video_is_not_taken_for_its_namesake(table, answer, totals):
+    Path("lab/a.avi").unlink()
+    add_video("control/a")
+    add_video("control/b")
+    write(table, "drug/a.avi 1 9 groom", "control/b.avi 1 2 groom")
+    training = keys(lambda: annotated_recordings(CsvOptions(root="lab")))
+    assert keys() == training == ["unusable_videos"]
+    assert answered(budget, answer, "not_annotated") == totals
+    write("../other/ben.csv", "control/a.avi 1 9 groom", "control/b.avi 1 2 groom")
+    assert agreement("lab", "other/ben.csv")["matched"].max() == len(totals)
+
+
+def test_a_renamed_folder_needs_no_answer():
+    Path("lab/a.avi").unlink()
+    add_video("videos/a")
+    write("groom.csv", "D:/anna/a.avi 1 3 groom")
+    write("rear.csv", "D:/ben/a.avi 5 6 rear")
+    assert budget() == {"a groom": 2, "a rear": 1}
+
+
+@pytest.mark.parametrize(("answer", "rows"), [("zero", 4), ("not_observed", 2)])
+def test_elan_files_without_a_common_tier_are_asked_about(answer, rows):
+    add_video("b")
+    write_eaf("lab/a.eaf", {"posture": [(1, 3, "sit")]}, [("a.avi", 0)])
+    write_eaf("lab/b.eaf", {"voice": [(1, 3, "call")]}, [("b.avi", 0)])
+    assert keys() == ["without_events"] * 2
+    assert len(answered(budget, answer)) == rows
+
+
+def test_elan_tiers_with_a_common_class_need_no_answer():
+    add_video("b")
+    write_eaf("lab/a.eaf", {"Rex": [(1, 3, "sit")]}, [("a.avi", 0)])
+    write_eaf("lab/b.eaf", {"Fido": [(1, 3, "sit"), (4, 5, "walk")]}, [("b.avi", 0)])
+    assert budget()["a walk"] == 0
+
+
+@pytest.mark.parametrize(("answer", "missed"), [("zero", 1), ("not_observed", 0)])
+def test_a_comparison_follows_the_answer_about_a_companion(answer, missed):
+    add_video("b")
+    rows = "a 1 3 groom ann", "a 5 6 groom bo", "b 1 4 groom ann"
+    write("anna.csv", *rows)
+    answered(budget, answer)
+    write("ben.csv", *rows, "b 5 6 groom bo")
+    assert agreement("lab/anna.csv", "lab/ben.csv")["only_second"].max() == missed
+
+
+def test_a_comparison_of_one_file_is_told_of_its_corrections():
+    write("events.csv", "a 1 3 groom")
+    edit()
+    write("../other/ben.csv", "a 1 4 groom")
+    assert keys(lambda: agreement("lab/events.csv", "other/ben.csv")) == ["files"]
+    assert agreement("lab/events.csv", "lab/annotations.csv")["only_second"].max() == 1
+
+
+@pytest.mark.parametrize(("label", "total"), [("rear", 2), ("groom", 3)])
+def test_the_choice_of_a_correction_does_not_decide_an_addition(label, total):
+    add_video("b")
+    write("events.csv", "a 1 3 groom", "b 1 3 groom")
+    write("annotations.csv", "a 1 4 groom")
+    answered(budget, "annotations.csv")
+    write("annotations.csv", "a 1 4 groom", f"b 5 6 {label}")
+    assert keys() == ["several_sources"]
+    totals = answered(budget, "add")
+    assert (totals["a groom"], totals["b groom"]) == (3, total)
+
+
+def test_a_subfolders_answers_do_not_hide_the_outer_study():
+    for day in ("day1", "day2"):
+        add_video(f"{day}/m")
+        write(f"{day}/events.csv", "m 1 3 groom")
+    write("coded/rear.csv", "day1/m.avi 5 6 rear")
+    Path("lab/study.yaml").touch()
+    Path("lab/day1/study.yaml").touch()
+    assert [one.item for one in list_questions(lambda: budget("lab/day1"))] == ["../coded/rear.csv"]
+    assert answered(lambda: budget("lab/day1"), "read") == {"m groom": 2, "m rear": 1}
+
+
+def test_a_table_of_another_folder_is_not_taken_for_that_of_its_twin():
+    Path("lab/a.avi").unlink()
+    add_video("control/a")
+    add_video("control/b")
+    write("control/events.csv", "b.avi 1 2 groom")
+    write("drug/events.csv", "a.avi 1 9 groom")
+    assert answered(budget, "skip", "not_annotated") == {"b groom": 1}
+
+
+def test_an_edit_does_not_make_a_folder_of_annotations_doubtful():
+    Path("lab/a.avi").unlink()
+    for video in "ab":
+        add_video(f"videos/{video}")
+        write(f"coded/{video}.csv", f"{video} 1 3 groom")
+    edit("lab")
+    assert budget() == {"a groom": 3, "b groom": 2}
+
+
+def test_the_chosen_observer_of_a_project_has_the_corrections():
+    ends = {"anna": 3, "ben": 6}
+    sources = {name: observation(("", "groom", 1, ends[name]), videos=["a.avi"]) for name in ends}
+    project("lab/all.boris", **sources)
+    answered(edit, "all.boris: anna")
+    totals = [time_budget("lab", observations=name)["total"].max() for name in ends]
+    assert totals == [3, 5]

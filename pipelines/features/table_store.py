@@ -133,12 +133,14 @@ def write_batches(
     metadata = dict.fromkeys(["stamp", PANDAS_ATTRS], json.dumps(stamp))
     schema = schema.with_metadata(metadata | {"format": str(TABLE_FORMAT)})
     # Vectors don't compress, and trying takes several times as long as writing them.
-    others = [name for name in schema.names if name != "embedding"]
+    scalar_columns = [name for name in schema.names if name != "embedding"]
     options: dict[str, object] = {
-        "compression": dict.fromkeys(others, "snappy"),
-        "write_statistics": others,
+        "compression": dict.fromkeys(scalar_columns, "snappy"),
+        "write_statistics": scalar_columns,
+        "use_dictionary": scalar_columns,
+        "write_batch_size": 2**16,
+        "write_page_checksum": True,
     }
-    options |= {"use_dictionary": others, "write_batch_size": 2**16, "write_page_checksum": True}
     with atomic_path(path) as partial, pq.ParquetWriter(partial, schema, **options) as writer:
         for batch in filter(len, batches):
             cells = dict(zip(batch.schema.names, batch.columns, strict=True))

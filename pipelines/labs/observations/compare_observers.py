@@ -198,8 +198,8 @@ def read_pairs(
     )
     table = variables.path if variables else None
     sources = [
-        one._replace(variables=table, is_alone=is_alone, other_side=other.path)
-        for one, other in ((first, second), (second, first))
+        side._replace(variables=table, is_alone=is_alone, other_side=other.path)
+        for side, other in ((first, second), (second, first))
     ]
     studies, files = read_studies(sources, is_strict=False), f"{first.path} and {second.path}"
     with reporting_assumptions([*studies[0].assumptions, *studies[1].assumptions]) as assumptions:
@@ -245,7 +245,9 @@ def read_pairs(
             ]
         for study in studies:
             placed_names = {part.video for _, sides in recordings for part in chain(*sides)}
-            study.answers.check_answered(placed_names | {one.name for one in chain(*partners)})
+            study.answers.check_answered(
+                placed_names | {observation.name for observation in chain(*partners)}
+            )
         if skipped and not recordings:
             raise DatasetError(
                 "\n".join([f"{files} can't be compared", *skipped_notes(skipped)[:3]])

@@ -51,7 +51,7 @@ def list_extra_cells(dataset: AnnotatedDataset) -> Iterator[Cell]:
 def list_all_cells(dataset: AnnotatedDataset) -> list[Cell]:
     cells = [*list_extra_cells(dataset)]
     named = {video for video, column, _ in cells if column == SUBJECT}
-    groups = {one.group for one in dataset.recordings if one.group != one.path}
+    groups = _named_groups(dataset.recordings)
     for recording in dataset.recordings:
         if recording.group in groups:
             cells.append((recording.path, GROUP, recording.group))
@@ -97,9 +97,9 @@ def group_by_units(dataset: AnnotatedDataset, root: str, independent: str = "") 
     paths = [recording.path for recording in recordings]
     units = ask_for_dataset_units(dataset, root, independent)
     sessions = [cell for cell in list_extra_cells(dataset) if cell[1] == BORIS_OBSERVATION]
-    group_cells = [(one.path, GROUP, one.group) for one in recordings]
+    group_cells = [(recording.path, GROUP, recording.group) for recording in recordings]
     groups = find_units(paths, group_cells, GROUP)
-    num_named = len({one.group for one in recordings if one.group != one.path})
+    num_named = len(_named_groups(recordings))
     keeps_groups = num_named >= MIN_UNITS
     if independent and _divides(units, groups) and 1 < num_named < MIN_UNITS:  # Or treatments?
         keeps_groups = ask_for_dataset_units(dataset, root).column == GROUP
@@ -140,12 +140,16 @@ def _divides(units: Units, groups: Units) -> bool:
     return len(pairs) > groups.number
 
 
+def _named_groups(recordings: Iterable[Recording]) -> set[str]:
+    return {recording.group for recording in recordings if recording.group != recording.path}
+
+
 def _are_testable(recordings: Iterable[Recording], units: Units) -> bool:
-    return len({units.by_video[one.path] for one in recordings if one.events}) > 1
+    return len({units.by_video[recording.path] for recording in recordings if recording.events}) > 1
 
 
 def _in_groups(recordings: Iterable[Recording], units: Units) -> list[Recording]:
-    return [replace(one, group=units.by_video[one.path]) for one in recordings]
+    return [replace(recording, group=units.by_video[recording.path]) for recording in recordings]
 
 
 def _list_subjects(recording: Recording) -> set[str]:

@@ -89,7 +89,7 @@ class EventTable:
         entries = [entry for entry, values in self._rows if values["video"] in names]
         entries += (entry for entry, _ in self._list_copies(video))
         # The browser must not delete the row that says which files this table replaces.
-        return [one for one in entries if one.label != NOTHING or not one.cells.get(REPLACES)]
+        return [row for row in entries if row.label != NOTHING or not row.cells.get(REPLACES)]
 
     def _list_copies(self, video: Path) -> list[Row]:
         if not (copies := self.copies.get(video)):

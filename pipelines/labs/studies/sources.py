@@ -120,8 +120,12 @@ def combine_sources(
 
     `is_selected` says whether the user gave a source's folder, and so asked for its numbers.
     """
-    coded = merged(span for one in sources if one.session_subjects for span in one.intervals)
-    filled = [one for one in sources if not (one.is_blank and shared(one.intervals, coded))]
+    coded = merged(
+        span for source in sources if source.session_subjects for span in source.intervals
+    )
+    filled = [
+        source for source in sources if not (source.is_blank and shared(source.intervals, coded))
+    ]
     pairs = [
         (i, j)
         for (i, first), (j, second) in combinations(enumerate(filled), 2)
@@ -219,7 +223,7 @@ def list_classes(source: Observation, other: Observation, classes: SeriesClasses
 def find_markers(first: Observation, second: Observation) -> set[str]:
     """Return the point events, such as a trial's start, that two coding passes both have."""
     common = first.coded_behaviours & second.coded_behaviours
-    sides = [[e for e in one.events if e.label in common] for one in (first, second)]
+    sides = [[e for e in side.events if e.label in common] for side in (first, second)]
     are_passes = first.coded_behaviours > common < second.coded_behaviours
     are_points = all(event.start == event.end for side in sides for event in side)
     return common if are_passes and are_points and _are_equal(sides, POINT_SECONDS) else set()
@@ -241,12 +245,12 @@ def _find_repeated(
     repeated = {event for event in first.events if event.label in markers}
     common = list_classes(first, second, classes) & list_classes(second, first, classes)
     for label in common - markers:
-        times = [shared(one.observed(label), find_marked_part(one)) for one in pair]
+        times = [shared(side.observed(label), find_marked_part(side)) for side in pair]
         # A source that states no time may cover more than the other, or less.
         time = [ALWAYS] if [ALWAYS] in times and all(times) else shared(*times)
         # A source without subjects, such as an export for FERAL, may be about any animal.
         for subject in [*animals, ""] if are_named else [None]:
-            sides = [_select_events(one, label, subject, time) for one in pair]
+            sides = [_select_events(side, label, subject, time) for side in pair]
             is_focal = are_named and not animals
             if is_focal and not all(sides):
                 continue
@@ -258,10 +262,12 @@ def _find_repeated(
 
 def _is_revision(source: Observation, other: Observation) -> bool:
     """Return whether `source` is an outdated copy of `other`, or only relabels its bouts."""
-    bouts, others = ({e[:2] for e in one.events if e.label != NOTHING} for one in (source, other))
+    bouts, other_bouts = (
+        {e[:2] for e in side.events if e.label != NOTHING} for side in (source, other)
+    )
     # Users correct detections anywhere, and another program's export in annotations.csv.
     may_correct = other.is_detected or source.file.name == USUAL_TABLE
-    is_relabelled = may_correct and bool(bouts) and bouts == others
+    is_relabelled = may_correct and bool(bouts) and bouts == other_bouts
     is_relabelled &= source.coded_behaviours.isdisjoint(other.coded_behaviours)
     return is_relabelled or name_source(other, source.file.parent) in source.replaces
 

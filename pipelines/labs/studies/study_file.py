@@ -61,13 +61,15 @@ class OpenQuestionsError(ConfigError):
     def prompt(self) -> None:
         """Ask the questions in the terminal, and store the answers."""
         for text, group in self.by_text.items():
-            print(text, *(f"  {one.item}" for one in group if one.item), sep="\n")  # noqa: T201
+            print(text, *(f"  {question.item}" for question in group if question.item), sep="\n")  # noqa: T201
             answer, choices = "each", {question.choices for question in group}
             if len(group) > 1 and len(choices) == 1 and group[0].choices:
                 answer = _prompt("All of them", [*group[0].choices, "each"])
             answers = {
-                one: _prompt(one.item or one.key, one.choices) if answer == "each" else answer
-                for one in group
+                question: _prompt(question.item or question.key, question.choices)
+                if answer == "each"
+                else answer
+                for question in group
             }
             store_answers(self.path, answers)
         print(f"Saved in {self.path}")  # noqa: T201
@@ -94,7 +96,9 @@ class StudyFile:
         """The file for new answers: in the working folder if the study's can't take them."""
         inside, outside = _list_paths(self.folder)
         is_free = inside in self.paths or not inside.exists()
-        is_writable = all(os.access(one, os.W_OK) for one in (self.folder, inside) if one.exists())
+        is_writable = all(
+            os.access(path, os.W_OK) for path in (self.folder, inside) if path.exists()
+        )
         return inside if is_free and is_writable and outside not in self.paths else outside
 
     def name(self, path: Path | str) -> str:

@@ -210,7 +210,9 @@ def _separate_passes(
             parts[index] = parts[index].without_behaviours(labels)
             if not part.is_detected:
                 delegated[part.series] |= labels - classes[part.series]
-    all_classes, separate = (set[str]().union(*one.values()) for one in (classes, delegated))
+    all_classes, separate = (
+        set[str]().union(*by_video.values()) for by_video in (classes, delegated)
+    )
     for recording in recordings:
         parts = recording.observations
         for index, part in enumerate(parts):

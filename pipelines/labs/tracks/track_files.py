@@ -271,8 +271,8 @@ def _named_files(folder: Path) -> Iterator[tuple[Path, list[str]]]:
 
 def list_track_inputs(root: Path, recordings: Iterable[Path]) -> list[Path]:
     """Return the track files of the recordings below `root`, with their auxiliary files."""
-    others = input_files(root, without=USUAL)
-    tables = [file for file in others if is_track_file(file) or file.suffix == ".txt"]
+    inputs = input_files(root, without=USUAL)
+    tables = [file for file in inputs if is_track_file(file) or file.suffix == ".txt"]
     if not tables:
         return []  # Return early, since matching would be slow in a large dataset of clips.
     recordings = [*recordings]

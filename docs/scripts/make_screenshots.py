@@ -3,7 +3,7 @@
     python -m docs.scripts.make_screenshots FOLDER
 
 FOLDER receives the videos and results. If it exists, its trained models are reused. If the argument
-is Table 5's HTML report instead, two screenshots of it are saved, without its videos.
+is Table 5's HTML report instead, a screenshot of it is saved, without its videos.
 """
 
 import argparse

@@ -142,5 +142,5 @@ class _StudyCategories:
             label
             for label, keys in self._by_class.items()
             if not keys & present and class_key(label) not in coded
-            if keys & (template | foreign)
+            if keys & template or (keys & foreign and keys & in_study <= foreign)
         )

@@ -455,6 +455,16 @@ def test_elan_tiers_with_a_common_class_need_no_answer():
     assert budget()["a walk"] == 0
 
 
+def test_a_third_elan_file_does_not_undo_the_zeros_of_a_common_class():
+    add_video("b")
+    add_video("c")
+    write_eaf("lab/a.eaf", {"Rex": [(1, 3, "sit")]}, [("a.avi", 0)])
+    write_eaf("lab/b.eaf", {"Fido": [(1, 3, "sit"), (4, 5, "walk")]}, [("b.avi", 0)])
+    write_eaf("lab/c.eaf", {"Luna": [(4, 5, "walk")]}, [("c.avi", 0)])
+    totals = budget()
+    assert totals["a walk"] == totals["c sit"] == 0
+
+
 @pytest.mark.parametrize(("answer", "missed"), [("zero", 1), ("not_observed", 0)])
 def test_a_comparison_follows_the_answer_about_a_companion(answer, missed):
     add_video("b")

@@ -15,8 +15,6 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any, Self
 
-import pyarrow as pa
-
 from pipelines.features.embed_videos import Request, RowSource
 from pipelines.features.encoder import Embedding
 from pipelines.features.table_store import (
@@ -28,7 +26,7 @@ from pipelines.features.table_store import (
     as_text,
     has_embeddings,
     table_schema,
-    with_column,
+    with_cells,
     with_texts,
     write_batches,
 )
@@ -245,10 +243,7 @@ class GrowingTable:
     def _with_cells(self, batch: Batch, cells: AddedCells) -> Batch:
         """Give the new rows of changed videos the cells that a user added to their former rows."""
         rows = [cells.get((self._location(video), start)) for video, start in _row_keys(batch)]
-        for field in next(iter(cells.values())).schema:
-            column = [row[field.name] if row else pa.nulls(1, field.type) for row in rows]
-            batch = with_column(batch, field.name, pa.concat_arrays(column))
-        return batch
+        return with_cells(batch, rows, next(iter(cells.values())).schema)
 
     def _is_due(self, rows: Sequence[object]) -> bool:
         return len(rows) >= BATCH_SIZE or time.monotonic() - self._saved_at > SAVE_SECONDS

@@ -106,6 +106,14 @@ def with_column(batch: Batch, name: str, column: pa.Array) -> Batch:
     return batch.drop_columns({name} & {*batch.schema.names}).append_column(name, column)
 
 
+def with_cells(batch: Batch, rows: Sequence[Batch | None], schema: pa.Schema) -> Batch:
+    """Set the columns of `schema` from batches of one row each. None gives null cells."""
+    for field in schema:
+        column = [row[field.name] if row else pa.nulls(1, field.type) for row in rows]
+        batch = with_column(batch, field.name, pa.concat_arrays(column))
+    return batch
+
+
 def with_texts(batch: Batch, **columns: Sequence[str]) -> Batch:
     for name, texts in columns.items():
         batch = with_column(batch, name, pa.array(texts, pa.string()))

@@ -73,10 +73,10 @@ def trial(seed, length_px, action, stimulus="", noise=0.0, num_frames=30):
     return frames
 
 
-def write_h264(path, frames, fps=15, crf=20):
+def write_h264(path, frames, fps=15, crf=20, preset="ultrafast"):
     path.parent.mkdir(parents=True, exist_ok=True)
     with av.open(str(path), "w") as file:
-        stream = file.add_stream("libx264", fps, options={"preset": "ultrafast", "crf": str(crf)})
+        stream = file.add_stream("libx264", fps, options={"preset": preset, "crf": str(crf)})
         stream.cctx.height, stream.cctx.width, stream.cctx.pix_fmt = *frames[0].shape, "yuv420p"
         for frame in frames:
             file.mux(stream.encode(av.VideoFrame.from_ndarray(frame.copy(), format="gray")))

@@ -33,7 +33,9 @@ MIN_ERROR, EDGE_SHARE, FRAME_NOISE_FACTOR, LOCAL_NOISE_FACTOR, LOCAL_PX = 5.0, 0
 EDGE_RATIO, NEARBY_PX = 2.0, 7
 # The balance of a region's difference was at most 0.25 for captions and watermarks.
 OVERLAY_MARGIN_PX, MAX_OVERLAY_BALANCE = 4, 0.35
-GROSS_ERROR = 4.0  # as a multiple of the least error that counts; compression reached 1.8
+# As multiples of the least error that counts. Compression reached 1.8.
+SLIGHT_ERROR, GROSS_ERROR = 1.8, 4.0
+HIGH_NOISE = 3.0  # in grey levels; compression of a fine texture left 5 or more
 FEW_FRAMES, MOST_FRAMES = 0.25, 0.6  # as shares of the frames
 # After a change of frame rate, some frames of a copy differ. But the changes in its best quarter of
 # frames correlate at 0.94 or more, and those of repeated baseball pitches at 0.87 or less.
@@ -143,9 +145,11 @@ def _judge(ours: Floats, theirs: Floats) -> Comparison:
     moves_alike = np.quantile(correlations, 1 - FEW_FRAMES) >= MIN_CORRELATION
     errors *= ~overlay
     is_gross = errors.max() > GROSS_ERROR or _has_other_background(ours, theirs)
+    # In clean frames, even a slight error is another animal.
+    is_compression = moves_alike and errors.max() < SLIGHT_ERROR and noise.mean() > HIGH_NOISE
     if balance > MAX_OVERLAY_BALANCE or fewer_add >= MOST_FRAMES:
         verdict = Verdict.DIFFERENT
-    elif _share_of_frames(errors > 1) >= FEW_FRAMES:
+    elif _share_of_frames(errors > 1) >= FEW_FRAMES and not is_compression:
         is_one_sided = fewer_add < FEW_FRAMES and more_add >= MOST_FRAMES
         verdict = Verdict.ALTERED if moves_alike or is_one_sided else Verdict.DIFFERENT
     elif is_gross:

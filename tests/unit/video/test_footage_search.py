@@ -164,6 +164,19 @@ def test_a_copy_whose_timestamp_covers_a_texture_is_found():
     assert search([write_h264(Path("copy.mp4"), frames)], [clip]) == {"copy": {"clip"}}
 
 
+def test_a_strongly_compressed_copy_of_a_textured_arena_is_found_despite_ties():
+    texture = cv2.GaussianBlur(np.random.default_rng(0).normal(150, 85, (240, 320)), (0, 0), 0.7)
+    trials = [[texture.clip(0, 255).astype("u1") for _ in range(40)] for _ in range(5)]
+    for index, frames in enumerate(trials):
+        for number, frame in enumerate(frames):
+            cv2.circle(frame, (40 + 6 * number, 120), 40, 30, -1, cv2.LINE_AA)
+            cv2.circle(frame, (60 + 50 * index, 180 + number), 4, 255, -1, cv2.LINE_AA)
+    *clips, distinct = (write_h264(Path(f"{n}.mp4"), frames) for n, frames in enumerate(trials))
+    copy = write_h264(Path("copy.mp4"), trials[0], crf=37, preset="veryfast")
+
+    assert search([copy, distinct], clips) == {"copy": {"0"}}
+
+
 def test_one_motion_on_different_textures_is_no_copy():
     clips = [Path(f"{seed}.avi") for seed in range(4)]
     for seed, clip in enumerate(clips):

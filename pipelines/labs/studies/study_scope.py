@@ -4,6 +4,7 @@ import os
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import cache
 from itertools import takewhile
 from os.path import isdir, isfile
 from pathlib import Path, PurePosixPath
@@ -14,6 +15,7 @@ from pipelines.labs.annotations.assumptions import Assumption
 from pipelines.labs.annotations.event_files import FORMATS
 from pipelines.labs.annotations.intervals import ALWAYS
 from pipelines.labs.annotations.observation import Observation, Readings
+from pipelines.labs.annotations.observed_file import digest_recording, read_digests
 from pipelines.labs.annotations.sheets import EventFile, ending_of
 from pipelines.labs.annotations.study_steps import Observations
 from pipelines.labs.annotations.timed_events import NOTHING, Event
@@ -110,8 +112,10 @@ def find_tables_above(folder: Path) -> list[Question]:
 def find_namesakes(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterator[Mention]:
     """Yield drug/a.mp4 if it was matched to control/a.mp4, but the user says it is another video.
 
-    A renamed folder looks the same, so ask only if both folders are on disk or in the annotations.
+    A renamed folder looks the same, so ask only if both folders are on disk or in the annotations,
+    and if no search has recorded that the content is the same.
     """
+    recorded_digests = cache(read_digests)
     folders = {mention: PurePosixPath(plain_path(mention[1])).parent for mention in paths}
     literal = defaultdict[Path, dict[PurePosixPath, str]](dict)
     videos_by_file = defaultdict[Path, set[Path]](set)
@@ -129,6 +133,8 @@ def find_namesakes(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterato
         if not folder.name and video not in of_twin and file.name != USUAL_TABLE:
             folder = PurePosixPath(file.parent.name)
         if folder in names or folder.name in ("", "..") or not video.parent.name:
+            continue
+        if (digest := recorded_digests(file).get(name)) and digest == digest_recording(video):
             continue
         sibling = video.parent.parent / folder.name
         is_on_disk = isdir(sibling) and not sibling.samefile(video.parent)  # noqa: PTH112

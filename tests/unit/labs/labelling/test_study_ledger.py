@@ -445,3 +445,14 @@ def test_a_study_agrees_with_its_ledger(number, monkeypatch):
         max_examples=8, stateful_step_count=16, phases=[Phase.generate], report_multiple_bugs=False
     )
     run_state_machine_as_test(seed(int(number))(Study), settings=limits)
+
+
+@pytest.mark.slow
+def test_rounds_before_and_after_a_move_are_of_one_recording(monkeypatch):
+    monkeypatch.setattr("pipelines.runner.launch.check_packages", lambda: None)
+    study = Study()
+    with study.folder:
+        study.begin({})
+        study.move_the_recordings_and_search_again({})
+
+        assert {*time_budget("searches")["video"]} == {"disk1/new1.csv"}

@@ -1,6 +1,7 @@
 """Answer a study's questions in tests."""
 
 from contextlib import suppress
+from itertools import chain
 
 import pytest
 
@@ -38,9 +39,9 @@ def answered(run, *choices):
             return run()
         except OpenQuestionsError as error:
             answers = {}
-            for question in (one for group in error.by_text.values() for one in group):
+            for question in chain(*error.by_text.values()):
                 with suppress(StopIteration):
-                    answers[question] = next(one for one in choices if one in question.choices)
+                    answers[question] = next(filter(question.choices.__contains__, choices))
             if not answers:
                 raise
             store_answers(error.path, answers)

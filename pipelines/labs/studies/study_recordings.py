@@ -55,7 +55,7 @@ def combine_files(
     by_video, classes = defaultdict(list), defaultdict[str, set[str]](set)
     for part in observations:
         classes[part.series] |= part.coded_behaviours
-    # Of equal events the last are kept, so sort the sources by how much they state.
+    # Sort the sources by how much they state, since the last of equal events is used.
     for part in sorted(_confine_classes(observations), key=_count_metadata):
         by_video[part.video].append(part)
     recordings = {}

@@ -1,4 +1,4 @@
-"""Which files and videos belong to a study, beyond the path that a command was given."""
+"""Find the files and videos of a study, beyond the path that a command was given."""
 
 import os
 from collections import defaultdict

@@ -17,9 +17,7 @@ from pipelines.models.own_backbone import OwnBackbone
 from pipelines.models.pretrained import read_frames
 from pipelines.models.weights import load_stored_model
 from pipelines.papers.pretraining.pretrain_own import OwnTask
-from pipelines.papers.training.tasks import (
-    Task,
-)
+from pipelines.papers.training.tasks import Task
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.sections import as_yaml
 
@@ -101,18 +99,16 @@ def has_gradient(module: nn.Module) -> bool:
     return 0 < sum(float(gradient.abs().sum()) for gradient in gradients) < math.inf
 
 
-def is_disconnected(backbone: nn.Module) -> bool:
-    """Return whether a backbone is not frozen, and yet no loss so far has depended on it."""
-    weights = [weight for weight in backbone.parameters() if weight.requires_grad]
-    return bool(weights) and all(weight.grad is None for weight in weights)
-
-
 def warn_of_objective(task: OwnTask, loss: Tensor, reference: str) -> None:
     backbone, code = task.model.backbone, code_loading.allowed[reference]
     if not loss.isfinite():
         log.warning("%s: the loss on random clips is %s", reference, loss.item())
     if all(weight.grad is None for weight in backbone.parameters()):
-        log.warning("%s: the backbone, the only part that is saved, starts frozen", reference)
+        log.warning(
+            f"{reference}: in the first step, no gradient reaches the backbone, the only part that "
+            "is saved. Unless that is intended, as in a warm-up, stop the run and check for "
+            "detach(), no_grad() and copies of the backbone"
+        )
     if isinstance(backbone, OwnBackbone) and (match := _BY_NAME.search(code.files[code.path])):
         text = "%s: the names of backbone.%s() start with `network.`; call it on backbone.network"
         log.warning(text, reference, match[1])

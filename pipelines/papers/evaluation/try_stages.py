@@ -1,6 +1,5 @@
 """Command: try a user's code and checkpoints on random clips, before any video is processed."""
 
-import math
 import re
 import sys
 import traceback
@@ -47,10 +46,6 @@ from pipelines.settings.training import RecipeConfig
 # On a CPU, such as a login node's, a test batch with more pixels than this is reduced to two
 # videos.
 MAX_PIXELS = 3_000_000
-# An objective must reach the backbone in one of these steps. It may first fill a queue, or warm up
-# its head. Its hooks, which may count the steps, also run for all others up to `NUM_HOOK_STEPS`.
-NUM_HOOK_STEPS = 2048
-GRADIENT_STEPS = {*range(1, 8), 128, 512, NUM_HOOK_STEPS, 10_000, 100_000}
 _NEEDS_GPU = re.compile(r"CUDA|NVIDIA|GPU")
 
 
@@ -175,41 +170,12 @@ def _try_training(
         findings.refuse_lack_of_negatives(task, values.get("code", "the loss"))
     if isinstance(task, OwnTask):
         findings.check_backbone_is_rebuilt(task.model, build(), values["code"])
-        _check_gradient(
-            task, videos_of(batch, slice(2 if is_cut else None)), recipe, values["code"]
-        )
         findings.warn_of_objective(task, loss, values["code"])
     else:
         findings.warn_of_linear_probe(task.model, backbone_name, values.get("trainable", "all"))
 
 
-def _check_gradient(task: OwnTask, batch: Batch, recipe: RecipeConfig, reference: str) -> None:
-    """Refuse an objective that never reaches the backbone."""
-    last_step = recipe.schedule.length - 1 if recipe.schedule.unit == "steps" else math.inf
-    tested = {int(min(step, last_step)) for step in GRADIENT_STEPS}
-    for step in sorted({*tested, *range(1, min(max(tested), NUM_HOOK_STEPS))}):
-        if not findings.is_disconnected(task.model.backbone):
-            return
-        if step not in tested:
-            try:
-                task.before_step(step)
-                task.after_step()
-            except Exception:  # noqa: BLE001 - it may need the forward pass, which is skipped here
-                return  # A hook that counts the steps would now be behind.
-            continue
-        try:
-            _take_step(task, batch, recipe, Fit(), step)
-        except LookupError:
-            return  # The step is beyond a schedule in epochs.
-    if findings.is_disconnected(task.model.backbone):
-        raise ConfigError(
-            f"{reference}: no gradient reaches the backbone, the only part that is saved; check "
-            "for detach() and no_grad(). To freeze it on purpose, call "
-            "backbone.requires_grad_(False)"
-        )
-
-
-def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit, step: int = 0) -> Tensor:
+def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit) -> Tensor:
     batch = {
         name: torch.rand(value.shape) if getattr(value, "is_meta", False) else value
         for name, value in batch.items()
@@ -218,7 +184,7 @@ def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit, step: i
     precision = precision if device().type == "cuda" else "float32"
     if fit.is_recomputed:
         recompute_activations(task)
-    task.to(device()).before_step(step)
+    task.to(device()).before_step(0)
     with arithmetic(precision, device()):
         loss = task(batch)["loss"]
     loss.backward()

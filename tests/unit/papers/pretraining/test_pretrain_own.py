@@ -9,11 +9,13 @@ from pipelines.features.clips.clip_dataset import ClipDataset
 from pipelines.features.flow.edge_store import EdgeSettings, EdgeShardWriter
 from pipelines.io import code_loading, memory_budget
 from pipelines.io.code_files import read_code
+from pipelines.io.errors import ConfigError
 from pipelines.io.progress import RESUMED
 from pipelines.papers.pretraining import pretrain_own
 from pipelines.papers.training.history_remarks import (
     COLLAPSE_LIMITS,
     COLLAPSED,
+    MIN_STEPS,
     UNCHANGED,
     history_remarks,
 )
@@ -125,9 +127,9 @@ class Flow(torch.nn.Module):
 """
 
 
-def long_history(train, text):
+def long_history(train, text, length=80):
     # After 40 steps, rounding decides whether a collapsing head is below the limit.
-    schedule = {"unit": "steps", "length": 80, "drops": [], "validate_every": 80}
+    schedule = {"unit": "steps", "length": length, "drops": [], "validate_every": 80}
     optimizer = RECIPE["optimizer"] | {"learning_rate": 1.0}
     model = train(text, schedule=RECIPE["schedule"] | schedule, optimizer=optimizer)
     return read_history(model.with_name("history.parquet"))
@@ -143,11 +145,52 @@ def test_a_collapsed_head_is_noticed_although_the_backbone_has_rank(train, text,
     assert history["feature_rank"].iloc[-1] > COLLAPSE_LIMITS["feature_rank"]
 
 
-@pytest.mark.slow
-def test_training_a_copy_of_the_backbone_is_noticed(train):
-    text = DENSE.replace("SIGN", "1").replace("= backbone,", "= copy.deepcopy(backbone),")
+WARM_UP = """import copy, torch
+class Flow(torch.nn.Module):
+    def __init__(self, backbone):
+        super().__init__()
+        self.backbone, self.copy, self.count = backbone, copy.deepcopy(backbone), 0
+        self.head = torch.nn.Linear(backbone.num_features, 2)
+    def forward(self, batch):
+        self.count += 1
+        features = self.backbone(batch["rgb"][:, 0])
+        return self.head(features if self.count > 15 else features.detach()).sigmoid().mean()
+"""
+ENDLESS_WARM_UP = WARM_UP.replace("> 15", "> 3000")
+COPY = WARM_UP.replace("self.backbone(", "self.copy(")
+MOVING_AVERAGE = f"""{COPY}
+    def after_step(self):
+        for average, weight in zip(self.backbone.parameters(), self.copy.parameters()):
+            average.lerp_(weight, 0.1)
+"""
+FROZEN = WARM_UP.replace("= backbone,", "= backbone.requires_grad_(False),")
 
-    assert history_remarks(long_history(train, text)) == [UNCHANGED]
+
+@pytest.mark.slow
+@pytest.mark.parametrize("text", [ENDLESS_WARM_UP, COPY], ids=["detached", "copy"])
+def test_an_untrained_backbone_is_not_saved(train, tmp_path, text):
+    with pytest.raises(ConfigError, match="requires_grad_"):
+        long_history(train, text, MIN_STEPS)
+
+    assert not [*tmp_path.rglob("model.pt")]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("text", "length", "is_trained"),
+    [
+        (WARM_UP, MIN_STEPS, True),
+        (MOVING_AVERAGE, MIN_STEPS, True),
+        (FROZEN, MIN_STEPS, False),
+        (WARM_UP, 3, False),
+    ],
+    ids=["warm_up", "moving_average", "frozen", "quick_try"],
+)
+def test_a_backbone_may_get_its_gradient_late_or_never(train, text, length, is_trained):
+    history = long_history(train, text, length)
+
+    assert (history["backbone_change"].iloc[-1] > 0) == is_trained
+    assert (UNCHANGED in history_remarks(history)) == (text == FROZEN)
 
 
 @pytest.mark.slow

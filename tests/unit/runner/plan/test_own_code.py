@@ -305,52 +305,16 @@ def test_a_named_run_has_only_the_tensorboard_events_of_its_latest_training(plan
     assert [link.suffix for link in links] == [".2"]
 
 
-FEATURES = 'self.backbone(batch["rgb"].flatten(0, 1))'
-DETACHED = OBJECTIVE.replace(FEATURES, f"{FEATURES}.detach()")
-FROZEN = DETACHED.replace(
-    "self.weight = weight", "self.weight = weight; backbone.requires_grad_(False)"
-)
-LATE = OBJECTIVE.replace(
-    FEATURES, f"({FEATURES} if self.step > 2 else torch.ones(self.head.in_features))"
-)
-LATE += "\n    def before_step(self, step):\n        self.step = step\n"
-WARMED_UP = LATE.replace("self.step > 2", "self.step > 300")
-SWITCHED = LATE.replace(
-    "self.step = step", "self.step = 3 if step == 50 else vars(self).get('step', 0)"
-)
-COUNTED = WARMED_UP.replace("self.step = step", "self.step = vars(self).get('step', 0) + 1")
-TABULATED = WARMED_UP.replace("self.step = step", "self.step = range(500)[step]")
-# Its hook uses up what the forward pass has left, as a queue of keys does.
-QUEUED = WARMED_UP.replace(
-    "def forward(self, batch):", "def forward(self, batch):\n        self.keys = [0]"
-)
-QUEUED += "\n    def after_step(self):\n        self.queue, self.keys = [*self.keys], None\n"
-# The same hook then counts the steps.
-QUEUED_COUNTED = QUEUED.replace("self.step = step", "self.step = vars(self).get('count', 0)")
-QUEUED_COUNTED += "        self.count = self.step + 1\n"
-
-
-@pytest.mark.parametrize(
-    "text",
-    [DETACHED, FROZEN, LATE, WARMED_UP, SWITCHED, COUNTED, TABULATED, QUEUED, QUEUED_COUNTED],
-    ids=[
-        "detached",
-        "frozen",
-        "late",
-        "warmed_up",
-        "switched",
-        "counted",
-        "tabulated",
-        "queued",
-        "both",
-    ],
-)
-def test_an_objective_must_reach_the_backbone_unless_it_freezes_it(planned, text):
-    write("flow.py", text)
+@pytest.mark.parametrize("is_detached", [False, True])
+def test_a_first_step_without_a_gradient_is_reported_but_may_be_a_warm_up(
+    planned, caplog, is_detached
+):
+    write(
+        "flow.py", OBJECTIVE.replace("1))) - target", f"1)){'.detach()' * is_detached}) - target")
+    )
     plan = planned()
     stage = plan.stages[pretrain(plan, "smoke", "mine", SOURCE, 0)]
-    unit = "epochs" if text == TABULATED else "steps"
-    stage.settings["recipe"]["schedule"] |= {"unit": unit, "length": 500}
 
-    with pytest.raises(ConfigError, match="requires_grad_") if text == DETACHED else nullcontext():
-        run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
+    run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
+
+    assert ("detach()" in caplog.text) == is_detached

@@ -108,13 +108,11 @@ class Account:
 
 def _add_python(account):
     """Give the account a Python with our packages. Root's own may be in a private folder."""
-    python = sys.executable
-    if os.geteuid() == 0:
-        python = f"/usr/bin/python{sysconfig.get_python_version()}"
-    if not Path(python).exists():
-        pytest.skip(f"as root, this needs {python}")
-    venv = account.home / "venv"
-    account.run(python, "-m", "venv", "--without-pip", venv)
+    python, venv = Path(sys.executable).resolve(), account.home / "venv"
+    try:
+        account.run(python, "-m", "venv", "--without-pip", venv)
+    except PermissionError:
+        pytest.skip(f"the account nobody can't run {python}")
     (packages,) = venv.glob("lib/*/site-packages")
     (packages / "project.pth").write_text(f"{REPOSITORY}\n{sysconfig.get_path('purelib')}\n")
     if "Error" in account.run("python", "-c", "import pipelines.runner, snakemake", check=False):

@@ -17,7 +17,7 @@ from pipelines.labs.annotations.columns import Title, title
 from pipelines.labs.annotations.timed_events import parse_seconds
 from pipelines.labs.datasets.class_folders import INDEPENDENT
 from pipelines.labs.datasets.scene_groups import scene_of
-from pipelines.labs.studies.study_file import MIN_UNITS, Question, StudyFile
+from pipelines.labs.studies.study_file import IGNORING, MIN_UNITS, Question, StudyFile
 from pipelines.settings.datasets import CsvOptions
 
 Columns = Mapping[str, Mapping[str, str]]  # column heading -> clip -> cell
@@ -142,26 +142,26 @@ def _ask_for_columns(
         # `group` may be a copy of a column, and new rows may have only that column.
         origins = (ids | by_kind["unclear"]).items()
         columns |= {name: texts for name, texts in origins if groups.items() <= texts.items()}
-    # An earlier answer doesn't hold once a column names enough animals, or for `scene` recordings.
-    headings = columns.keys() & by_kind["subject"] if groups else columns
-    has_names = any(len({*columns[heading].values()}) >= MIN_UNITS for heading in headings)
-    neither = () if has_names else ("group" if groups else "scene",)
     columns = columns or ({} if groups else by_kind["unclear"] or ids)
+    subjects = [name for name in columns if name in by_kind["subject"]]
+    divided = {
+        choice: [name for name in subjects if _share_divided(_casefolded(texts), columns[name])]
+        for choice, texts in ({**columns, "group": groups} if groups else columns).items()
+    } | ({} if groups else {"scene": [*columns]})
     answers = StudyFile(Path(options.root))
-    answer = answers.get("independent")
-    if answer in neither:
-        return {}
-    if answer in columns:
-        return {answer: columns[answer]}
+    answer, *ignored = answers.get("independent").split(IGNORING)
+    if answer in divided and {*ignored}.issuperset(divided[answer]):
+        return {answer: columns[answer]} if answer in columns else {}
     if columns and not _are_clear(columns, groups, _own_splits(table), by_kind["unclear"]):
         counts = ", ".join(f"{name} gives {len({*columns[name].values()})}" for name in columns)
         text = (
             f"Which column of {table.path} names the animals, people or recordings that must not "
             f"be both trained and tested on? Never choose a species or treatment. Groups: {counts}"
-            ". To ignore a column, prefix its name with `note`"
+            ". Ignore a column only if equal names in it are different animals or recordings"
         )
-        choices = (*columns, "all", *neither) if len(columns) > 1 else (*columns, *neither)
-        answers.ask(Question("independent", "", text, choices))
+        choices = [IGNORING.join([choice, *names]) for choice, names in divided.items()]
+        choices += ["all"] if len(columns) > 1 else []
+        answers.ask(Question("independent", "", text, (*choices,)))
         answers.check_answered()
     return columns
 

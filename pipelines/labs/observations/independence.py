@@ -16,7 +16,13 @@ from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.annotations.columns import title
 from pipelines.labs.annotations.observation import Observation
 from pipelines.labs.annotations.variable_columns import is_missing_value
-from pipelines.labs.studies.study_file import MIN_UNITS, OpenQuestionsError, Question, StudyFile
+from pipelines.labs.studies.study_file import (
+    IGNORING,
+    MIN_UNITS,
+    OpenQuestionsError,
+    Question,
+    StudyFile,
+)
 
 VIDEO, SUBJECT, GROUP = "video", "subject", "group"
 BORIS_OBSERVATION = "boris_observation"  # The column with each video's BORIS observation.
@@ -71,25 +77,22 @@ def _ask_for_column(
     videos: Collection[str], columns: Mapping[str, Column], answers: StudyFile
 ) -> str:
     animals = {name: column for name, column in columns.items() if title(name).role == "subject"}
-    # An earlier answer doesn't hold once a column names animals that it would divide.
-    partitions = {VIDEO: {video: video for video in videos}, GROUP: _join(columns.get(GROUP, {}))}
-    dividing = [
-        name
+    # Subjects that link all videos are roles or positions, such as intruder or left.
+    individuals = {name: animals[name] for name in animals if _count_components(animals[name]) > 1}
+    partitions = {name: _join(column) for name, column in columns.items()}
+    partitions[VIDEO] = {video: video for video in videos}
+    divided = {
+        name.casefold(): [key for key in individuals if _divides(by_video, individuals[key])]
         for name, by_video in partitions.items()
-        if any(_divides_animals(by_video, column) for column in animals.values())
-    ]
-    stored = answers.get("independent")
-    is_stale = stored.casefold() in dividing
+    }
+    stored, *ignored = answers.get("independent").split(IGNORING)
+    is_stale = not {*ignored}.issuperset(divided.get(stored.casefold(), ()))
     if stored and not stored.startswith("<") and not is_stale:
         return stored
     readings = dict[object, str]()  # A column for each way to group the videos.
     for name in sorted(columns, key=lambda name: (name != GROUP, name != SUBJECT)):
-        by_video = _join(columns[name])
-        is_finest = by_video == {video: video for video in videos}
-        # Subjects that link all videos are roles or positions, such as intruder or left.
-        is_animal = name in animals and _count_components(columns[name]) > 1
-        if (name == GROUP or is_animal) and not is_finest:
-            readings.setdefault(frozenset(by_video.items()), name)
+        if (name == GROUP or name in individuals) and partitions[name] != partitions[VIDEO]:
+            readings.setdefault(frozenset(partitions[name].items()), name)
     # Unlike a role, a mouse that meets the same stimulus animal twice is in few of the videos.
     candidates = [*readings.values()] or [
         name
@@ -106,22 +109,17 @@ def _ask_for_column(
         "Which column names the independent units, such as animals or litters, but never "
         f"treatments? {counts}, and video gives {len(videos)}"
     )
-    if dividing:
-        text += (
-            f". Since animals recur, only {option('independent')} can choose "
-            f"{' or '.join(dividing)}. Give different animals different names"
-        )
+    if not readings:
+        text += ". If a partner links the videos, add a column such as mouse_id instead"
+    if any(divided.values()):
+        text += ". Ignore a column only if equal names in it are different animals"
     names = dict.fromkeys([*candidates, VIDEO, *columns])
-    choices = tuple(name for name in names if name not in dividing)
+    choices = tuple(IGNORING.join([name, *divided[name.casefold()]]) for name in names)
     raise OpenQuestionsError(answers.path, [Question("independent", "", text, choices)])
 
 
-def _divides_animals(by_video: Mapping[str, str], animals: Column) -> bool:
-    """Return whether an animal is in several units. A few names may be roles or species."""
-    return _count_components(animals) >= MIN_UNITS and any(
-        len({by_video[video] for video in linked if video in by_video}) > 1
-        for linked in animals.values()
-    )
+def _divides(by_video: Mapping[str, str], animals: Column) -> bool:
+    return any(len({*map(by_video.get, linked)} - {None}) > 1 for linked in animals.values())
 
 
 def read_from_names(videos: Iterable[str], cells: Collection[Cell]) -> dict[str, str]:

@@ -32,6 +32,8 @@ KEYS = (
 )
 # A column with fewer values may hold treatments or species, rather than independent units.
 MIN_UNITS = 5
+# An answer to `independent` names the columns of animals that it divides, so it hides no new one.
+IGNORING = " ignoring "
 _HEADER = "# Your answers about this study's files. Delete one to be asked again.\n"
 Answers = dict[tuple[str, str], str]  # by key and item
 

@@ -11,7 +11,6 @@ from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets import withheld_clips
 from pipelines.labs.datasets.class_folders import INDEPENDENT
 from pipelines.labs.datasets.random_splits import update_annotations
-from pipelines.labs.studies.study_file import OpenQuestionsError
 from pipelines.labs.web_pages.findings import scope
 from pipelines.runner.datasets.catalog import list_videos
 from pipelines.video.datasets.manifest import EXCLUDED, WITHHELD
@@ -20,6 +19,7 @@ from tests.films import copy_packets, write_film
 from tests.footage import trial, write_copy, write_h264
 from tests.unit.labs.datasets.test_scene_groups import STANZA, TABLE, film, recordings
 from tests.unit.labs.datasets.test_scene_groups import in_project as in_project
+from tests.unit.labs.observations.test_independence import answer_all
 from tests.unit.runner.plan.conftest import make_plan as make_plan
 
 
@@ -193,9 +193,7 @@ def named(prefix, size, offset=0, period=24):
 
 def answer_if_asked(column):
     if column:
-        with pytest.raises(OpenQuestionsError, match=column):
-            listing()
-        Path("clips/study.yaml").write_text(f"independent: {column}")
+        answer_all(listing, column)
 
 
 @pytest.mark.parametrize(
@@ -231,6 +229,7 @@ def test_the_columns_that_count_in_a_given_split(columns, column, expected):
         ({"animal": named("species", 12)}, "scene", 1),
         ({"animal": named("species", 1, period=2)}, "scene", 1),
         ({"group": named("day", 1), "animal": named("species", 2, period=2)}, "group", 1),
+        ({"group": named("day", 2), "animal": named("species", 1, period=5)}, "group", 2),
         ({"recording": named("take", 2, period=2), "mouse": named("m", 4)}, "mouse", 4),
         ({"recording": named("day", 4), "subject": named("cage", 2, period=2)}, "recording", 4),
         ({"recording": named("day", 2), "mouse": named("m", 3)}, "all", 6),
@@ -256,6 +255,20 @@ def test_an_earlier_answer_does_not_hide_a_new_column_of_animals(answer, columns
     Path("clips/study.yaml").write_text(f"independent: {answer}")
 
     assert withheld() == {"15.avi"}
+
+
+@pytest.mark.parametrize(
+    ("answer", "columns"),
+    [("scene", {}), ("group", {"group": named("g", 2)}), ("session", {"session": named("s", 2)})],
+)
+def test_an_earlier_answer_does_not_hide_three_animals(answer, columns):
+    write_columns(mouse=named("m", 8), **columns)
+    Path("clips/study.yaml").write_text(f"independent: {answer}")
+    answer_if_asked("mouse")
+
+    roles = {int(Path(video.path).stem): video.roles for video in listing().videos}
+
+    assert all(roles[number] == roles[number - number % 8] for number in range(24))
 
 
 @pytest.mark.slow

@@ -17,7 +17,7 @@ from pipelines.labs.events import tested_recordings
 from pipelines.labs.observations.dataset_columns import group_by_units
 from pipelines.labs.observations.independence import ask_for_units
 from pipelines.labs.observations.validation import Validation
-from pipelines.labs.studies.study_file import OpenQuestionsError, store_answers
+from pipelines.labs.studies.study_file import IGNORING, OpenQuestionsError, store_answers
 from pipelines.labs.web_pages import build_recording_page
 from pipelines.settings.datasets import CsvOptions
 from tests.unit.labs.labelling.conftest import write_clip
@@ -62,10 +62,16 @@ def count_in_training(root, independent=""):
 
 
 def answer_all(command, answer):
-    """Give one answer to all of a command's questions, and return them."""
+    """Give one answer to all of a command's questions, and return them.
+
+    If the answer is a column that divides animals, give the choice that says so.
+    """
     with pytest.raises(OpenQuestionsError) as raised:
         command()
     questions = [question for group in raised.value.by_text.values() for question in group]
+    answer = {choice.split(IGNORING)[0]: choice for choice in questions[0].choices}.get(
+        answer, answer
+    )
     assert all(answer in question.choices for question in questions if question.choices)
     store_answers(raised.value.path, dict.fromkeys(questions, answer))
     return questions
@@ -189,17 +195,30 @@ def test_a_missing_value_is_asked_for(tmp_path, missing, column, independent):
     assert (question.item[-1], ask().by_video["6"], ask().number) == ("6", "1", 5)
 
 
-@pytest.mark.parametrize("stored", ["video", "group"])
-def test_an_answer_that_divides_animals_is_asked_again(tmp_path, stored):
+@pytest.mark.parametrize("stored", ["video", "group", "Day", "group ignoring subject"])
+@pytest.mark.parametrize("names", [TWICE, THRICE])
+def test_an_answer_that_divides_animals_is_asked_again(tmp_path, stored, names):
     (tmp_path / "study.yaml").write_text(f"independent: {stored}")
-    cells = [(video, "mouse", mouse) for video, mouse in zip(EACH, TWICE, strict=True)]
-    cells += [(video, "group", f"day{number % 3}") for number, video in enumerate(EACH)]
+    cells = [(video, "mouse", mouse) for video, mouse in zip(EACH, names, strict=True)]
+    for column in ("group", "day"):
+        cells += [(video, column, f"day{number % 3}") for number, video in enumerate(EACH)]
     ask = partial(ask_for_units, EACH, cells, tmp_path)
 
     (question,) = answer_all(ask, "mouse")
 
     assert stored not in question.choices
-    assert (ask().number, ask("video").number) == (6, 12)
+    assert (ask().number, ask("video").number) == (len({*names}), 12)
+
+
+@pytest.mark.parametrize("num_marks", [3, 5])
+def test_one_answer_declares_ear_marks_reused_across_cages(tmp_path, num_marks):
+    cells = [(video, "group", cage) for video, cage in zip(EACH, TWICE, strict=True)]
+    marks = [(video, "subject", f"mark{n % num_marks}") for n, video in enumerate(EACH)]
+
+    answer_all(partial(ask_for_units, EACH, [*cells, *marks], tmp_path), "group ignoring subject")
+
+    assert ask_for_units(EACH, [*cells, *marks], tmp_path).number == 6
+    assert ask_for_units(EACH, cells, tmp_path).number == 6
 
 
 def test_a_shared_stimulus_animal_does_not_hide_that_mice_recur(tmp_path):

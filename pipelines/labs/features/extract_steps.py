@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from pipelines.features.appearance import ImageEncoder, read_encoder
-from pipelines.io.command import Arguments, Output, log, run
+from pipelines.io.command import Arguments, Output, run
 from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.io.progress import Progress
 from pipelines.labs.features.step_features import StepFeatures, read_step_features
@@ -31,12 +31,10 @@ def main(args: ExtractSteps) -> None:
     seconds = round(args.source.seconds_of(args.shard))
     with Progress(Path(args.source.video).name, seconds, "seconds") as progress:
         try:
-            problem = extractor.extract(args, progress.reach)
+            extractor.extract(args, progress.reach)
         except DatasetError as error:
-            problem = extractor.write_problem(args, f"unusable tracks: {error}")
+            extractor.write_problem(args, f"unusable tracks: {error}")
         progress.reach(seconds)
-    if problem:
-        log.warning("skipped, %s", problem)
 
 
 class Extractor:

@@ -15,11 +15,7 @@ from pipelines.io.arrays import Arrays
 from pipelines.io.errors import ConfigError
 from pipelines.labs.classifiers.encoder_probes import PROBES
 from pipelines.labs.classifiers.feature_classifier import Score
-from pipelines.labs.inference.members import (
-    EncoderConfig,
-    FeatureMember,
-    Member,
-)
+from pipelines.labs.inference.members import EncoderConfig, FeatureMember, Member
 from pipelines.models.device import device as device_named
 from pipelines.models.encoder_files import EncoderInput, weights_digest
 from pipelines.models.hub import NAME_PATTERN

@@ -139,11 +139,11 @@ def svm_margins(
     if vectors.shape[1] > max(len(vectors), BLOCK_COLUMNS):
         vectors, unseen = _in_span(vectors, unseen)
     model = LinearSVC(C=cost, dual=is_dual, random_state=seed, max_iter=MAX_ITERATIONS)
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always", ConvergenceWarning)
-        model.fit(np.asarray(vectors, np.float64), np.asarray(labels))
-    if caught:
-        log.warning("the SVM did not converge in %d iterations", MAX_ITERATIONS)
+    vectors = np.asarray(vectors, np.float64)
+    with warnings.catch_warnings(action="ignore", category=ConvergenceWarning):
+        model.fit(vectors, labels)
+    if model.n_iter_ >= MAX_ITERATIONS:  # Similar vectors slow the dual solver, not the primal one.
+        model.set_params(dual=False).fit(vectors, labels)
     return class_margins(model, unseen.astype(np.float64), num_classes)
 
 

@@ -113,6 +113,16 @@ def test_two_classes_of_three_leave_the_third_impossible():
     assert (as_probabilities(margins)[:, 1] == 0).all()
 
 
+def test_similar_vectors_reach_the_optimum():
+    vectors = 1.5 + np.random.default_rng(0).normal(scale=0.015, size=(30, 40))
+    labels = [0, 1] * 15
+
+    margins = svm_margins(vectors, labels, vectors, 2, cost=100.0, seed=0)
+
+    optimum = LinearSVC(C=100, dual=False, tol=1e-10).fit(vectors, labels)
+    np.testing.assert_allclose(margins[:, 1], optimum.decision_function(vectors), atol=0.01)
+
+
 @pytest.mark.slow
 def test_long_vectors_give_liblinears_margins_without_a_copy():
     vectors = np.random.default_rng(0).standard_normal((40, 20_000), np.float32) / 140

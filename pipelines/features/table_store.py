@@ -186,11 +186,12 @@ class FeatureTable:
     def check_encoder(self, description: Description) -> None:
         """Raise a ConfigError unless an encoder's vectors are comparable with the table's."""
         if not description.is_comparable(self.description):
+            other = description.name_of_other(self.description)
+            advice = "give that MODEL, or " if other == self.description.name else ""
             raise ConfigError(
-                f"{self.path}: expected embeddings of this model, found those of "
-                f"{description.name_of_other(self.description)}; "
-                f"{_advise_former_model(self.stamp)}run "
-                "motion embed again, with another -o"
+                f"{self.path}: expected embeddings of this model, found those of {other}; "
+                f"{_advise_former_model(self.stamp) or advice}run motion embed again, with "
+                "another -o"
             )
 
     @property

@@ -7,8 +7,8 @@ from pipelines.cli.load_model import load_model
 from pipelines.features.embed_videos import Request, embed_into
 from pipelines.features.growing_table import GrowingTable
 from pipelines.io.atomic import atomic_path
-from pipelines.io.command import Arguments, Output, log, run
-from pipelines.io.errors import UnreadableVideoError, check_still_there
+from pipelines.io.command import Arguments, Output, run
+from pipelines.io.errors import UnreadableVideoError, check_still_there, warn_of_skipped
 from pipelines.video.probed_files import Problem, check_skipped_share, read_probed
 
 # Snakemake deletes a job's output before it runs again, so the tables grow in this folder.
@@ -40,7 +40,7 @@ def main(args: EmbedShard) -> None:
             check_still_there(Path(video))
             if not isinstance(error, UnreadableVideoError):
                 raise error
-            log.warning("skipped, %s", error)
+            warn_of_skipped([error])
             skipped.append(Problem(video, "embed_shard", error.kind, error.detail))
         check_skipped_share(skipped, len(videos) - len(skipped))
         table.keep_only(videos)

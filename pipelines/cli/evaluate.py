@@ -3,7 +3,6 @@
 from __future__ import annotations  # `inspect.signature` must not evaluate lazy imports' names.
 
 import argparse
-import logging
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -30,8 +29,6 @@ if TYPE_CHECKING:
     from pipelines.features.probe import ProbeEvaluation
     from pipelines.labs.inference.model import Model
     from pipelines.labs.inference.score_clips import Evaluation
-
-log = logging.getLogger(__name__)
 
 
 def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -127,10 +124,7 @@ def evaluate(
             evaluation = probe_features(model, options, new_clips=new_clips, by=by)
         else:
             warn_of_unused("on a classifier", new_clips=new_clips)
-            labelled, remarks = read_clip_labels(options, model.classes)
-            for remark in remarks:
-                log.warning("%s", remark)
-            evaluation = score_clips(model, labelled)
+            evaluation = score_clips(model, read_clip_labels(options, model.classes))
     if out_path:
         write_class_table(out_path, evaluation.predictions)
     return evaluation

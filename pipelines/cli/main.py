@@ -64,7 +64,14 @@ from pipelines.cli.arguments import (
 )
 from pipelines.features.encoder_names import is_model_folder, network_without_test, only_embeds
 from pipelines.io.atomic import check_writable, explained_full_disk, write_bytes
-from pipelines.io.errors import ConfigError, PipelineError, as_command, plural, warn_of_unused
+from pipelines.io.errors import (
+    ConfigError,
+    PipelineError,
+    as_command,
+    plural,
+    warn_of_skipped,
+    warn_of_unused,
+)
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.provenance import code_version
 from pipelines.io.system import command_line, print_any_text
@@ -408,8 +415,7 @@ def _load_for_videos(args: argparse.Namespace) -> Encoder[Any]:
 
 
 def _report_skipped(errors: Sequence[PipelineError], num_videos: int) -> None:
-    for error in errors:
-        log.warning("skipped, %s", error)
+    warn_of_skipped(errors)
     if len(errors) == num_videos:
         raise PipelineError(f"none of {num_videos} videos can be used")
 

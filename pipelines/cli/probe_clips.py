@@ -42,8 +42,7 @@ def list_probe_clips(
         if csv_adapter.annotated_recordings(options):
             options = msgspec.structs.replace(options, events_as_clips=True)
         else:
-            for remark in read_clip_labels(options)[1]:
-                log.warning("%s", remark)
+            read_clip_labels(options)  # Called for its errors and warnings.
             table = Path(folder, "annotations.csv")
             update_annotations(DATASET, msgspec.to_builtins(options), copy=table)
             if table.exists():

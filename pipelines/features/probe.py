@@ -1,6 +1,5 @@
 """Score features by a linear probe, and compare them with baselines on the same clips."""
 
-import logging
 import tempfile
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -25,6 +24,7 @@ from pipelines.io.errors import (
     MachineError,
     PipelineError,
     UnreadableVideoError,
+    warn_of_skipped,
 )
 from pipelines.io.parquet import read_columns
 from pipelines.io.progress import Progress
@@ -36,8 +36,6 @@ from pipelines.video.segments import MARKER, frames_of
 
 CACHE = Path("scratch/probe")  # An embedding for each encoder and clip.
 NUM_CUT_EVENTS = 32  # Maximum number of temporary event clips on disk.
-
-log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, eq=False)
@@ -104,8 +102,7 @@ def probe_embeddings(
     embeddings: Mapping[str, Mapping[str, FloatArray]], dataset: ProbeClips
 ) -> ProbeEvaluation:
     """Score several kinds of features, each given by video id, on the clips that have them all."""
-    for reason in dataset.skipped.values():
-        log.warning("skipped, %s", reason)
+    warn_of_skipped(dataset.skipped.values())
     num_pretrained_on = len(dataset.tested_ids().intersection(dataset.seen))
     clips = dataset.used_clips()
     readable = [clip for clip in clips if all(clip.video_id in e for e in embeddings.values())]

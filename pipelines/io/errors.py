@@ -112,6 +112,11 @@ def warn_of_unused(reason: str, **arguments: object) -> None:
             logging.getLogger(__name__).warning("%s has no effect %s", option(name), reason)
 
 
+def warn_of_skipped(reasons: Iterable[object]) -> None:
+    for reason in reasons:
+        logging.getLogger(__name__).warning("skipped, %s", reason)
+
+
 def check_one_of(key: str, value: str, choices: Iterable[str]) -> None:
     allowed = list(choices)
     if value not in allowed:

@@ -1,5 +1,6 @@
 """Read the labels of a folder of clips as training does, without creating splits or files."""
 
+import logging
 from collections.abc import Collection
 from pathlib import Path
 from typing import NamedTuple
@@ -28,6 +29,8 @@ from pipelines.labs.datasets.user_table import check_user_table
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.datasets.listing import nameable_files
 
+log = logging.getLogger(__name__)
+
 
 class LabelledClip(NamedTuple):
     path: Path
@@ -35,10 +38,8 @@ class LabelledClip(NamedTuple):
     group: str  # The clip's recording or subject; "" if unknown.
 
 
-def read_clip_labels(
-    options: CsvOptions, classes: Collection[str] = ()
-) -> tuple[list[LabelledClip], list[str]]:
-    """Return the labelled clips of all splits, and remarks for the user.
+def read_clip_labels(options: CsvOptions, classes: Collection[str] = ()) -> list[LabelledClip]:
+    """Return the labelled clips of all splits, and warn of any problems with their labels.
 
     Without an annotation table or the setting `class_folder`, the depth of the class folders is
     inferred from the folders that are named after a model's `classes`.
@@ -78,7 +79,9 @@ def read_clip_labels(
         raise DatasetError("\n".join([problem, *remarks]))
     if len(clips) < len(rows):
         remarks.append(f"Clips without a class, which are left out: {len(rows) - len(clips)}")
-    return clips, remarks
+    for remark in remarks:
+        log.warning("%s", remark)
+    return clips
 
 
 def _read_user_table(table: AnnotationTable, options: CsvOptions) -> tuple[Rows, list[str]]:

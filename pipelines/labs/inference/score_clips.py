@@ -10,7 +10,7 @@ from sklearn.metrics import precision_recall_fscore_support
 
 from pipelines.features.encoder import Unusable
 from pipelines.features.evaluation.metrics import score_tests
-from pipelines.io.errors import DatasetError, MachineError, listed
+from pipelines.io.errors import DatasetError, MachineError, listed, warn_of_skipped
 from pipelines.io.progress import Progress
 from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.datasets.clip_labels import LabelledClip
@@ -140,8 +140,7 @@ def _predict(
             else:
                 skipped[result.video] = str(result.error)
             progress.advance()
-    for reason in skipped.values():
-        log.warning("skipped, %s", reason)
+    warn_of_skipped(skipped.values())
     if not by_clip:
         raise DatasetError(f"expected readable clips, found none among {len(clips)}")
     return by_clip, skipped

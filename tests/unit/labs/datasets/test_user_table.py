@@ -81,7 +81,7 @@ def test_rows_of_other_videos_are_refused_and_the_copy_corrects_them(rename, suf
     copy.replace(TABLE)
     update()
 
-    labelled, _ = read_clip_labels(CsvOptions(root=str(ROOT)))
+    labelled = read_clip_labels(CsvOptions(root=str(ROOT)))
     assert len(labelled) == (11 if rename in (shift, replace_by_unlisted) else 12)
     assert all(clip.path.read_text() == f"{clip.label}/{clip.group}.mp4" for clip in labelled)
     assert not copies()

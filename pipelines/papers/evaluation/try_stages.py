@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 import torch
-from torch import Tensor
+from torch import Tensor, nn
 
 from pipelines.features.flow.edge_store import MAP_KINDS
 from pipelines.io import code_loading
@@ -46,6 +46,8 @@ from pipelines.settings.training import RecipeConfig
 # On a CPU, such as a login node's, a test batch with more pixels than this is reduced to two
 # videos.
 MAX_PIXELS = 3_000_000
+# An objective may reach the backbone in only some steps, chosen at random.
+NUM_GRADIENT_STEPS = 8
 _NEEDS_GPU = re.compile(r"CUDA|NVIDIA|GPU")
 
 
@@ -170,12 +172,41 @@ def _try_training(
         findings.refuse_lack_of_negatives(task, values.get("code", "the loss"))
     if isinstance(task, OwnTask):
         findings.check_backbone_is_rebuilt(task.model, build(), values["code"])
+        _check_gradient(
+            task, videos_of(batch, slice(2 if is_cut else None)), recipe, values["code"]
+        )
         findings.warn_of_objective(task, loss, values["code"])
     else:
         findings.warn_of_linear_probe(task.model, backbone_name, values.get("trainable", "all"))
 
 
-def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit) -> Tensor:
+def _check_gradient(task: OwnTask, batch: Batch, recipe: RecipeConfig, reference: str) -> None:
+    """Refuse an objective that gives the backbone no gradient, unless it may be in a warm-up.
+
+    A warm-up counts its steps, in a hook or an attribute. Only its training can judge it.
+    """
+    weights = [weight for weight in task.model.backbone.parameters() if weight.requires_grad]
+    if not weights or any(hasattr(task.objective, hook) for hook in ("before_step", "after_step")):
+        return
+    attributes = _attributes(task.objective)
+    for step in range(1, NUM_GRADIENT_STEPS):
+        if any(w.grad is not None for w in weights) or _attributes(task.objective) != attributes:
+            return
+        _take_step(task, batch, recipe, Fit(), step)
+    raise ConfigError(
+        f"{reference}: no gradient reaches the backbone, the only part that is saved; check for "
+        "detach(), no_grad() and copies of it. To freeze it on purpose, call "
+        "backbone.requires_grad_(False)"
+    )
+
+
+def _attributes(objective: nn.Module) -> list[str]:
+    """Return the attributes and buffers of all layers but PyTorch's, such as batch norm."""
+    layers = (layer for layer in objective.modules() if not layer.__module__.startswith("torch."))
+    return [repr(vars(layer)) for layer in layers]
+
+
+def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit, step: int = 0) -> Tensor:
     batch = {
         name: torch.rand(value.shape) if getattr(value, "is_meta", False) else value
         for name, value in batch.items()
@@ -184,7 +215,7 @@ def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit) -> Tens
     precision = precision if device().type == "cuda" else "float32"
     if fit.is_recomputed:
         recompute_activations(task)
-    task.to(device()).before_step(0)
+    task.to(device()).before_step(step)
     with arithmetic(precision, device()):
         loss = task(batch)["loss"]
     loss.backward()

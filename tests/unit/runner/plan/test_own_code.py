@@ -305,16 +305,40 @@ def test_a_named_run_has_only_the_tensorboard_events_of_its_latest_training(plan
     assert [link.suffix for link in links] == [".2"]
 
 
-@pytest.mark.parametrize("is_detached", [False, True])
-def test_a_first_step_without_a_gradient_is_reported_but_may_be_a_warm_up(
-    planned, caplog, is_detached
+FEATURES = 'self.backbone(batch["rgb"].flatten(0, 1))'
+DETACHED = OBJECTIVE.replace(FEATURES, f"{FEATURES}.detach()")
+
+
+def detached(start, step="pass"):
+    """Return the detached objective with a statement in its constructor, and one in `forward`."""
+    text = DETACHED.replace("self.weight = weight", f"self.weight = weight; {start}")
+    return text.replace("noise = ", f"{step}; noise = ")
+
+
+@pytest.mark.parametrize(
+    ("text", "verdict"),
+    [
+        pytest.param(OBJECTIVE, "accepted", id="connected"),
+        pytest.param(DETACHED, "refused", id="detached"),
+        pytest.param(detached("backbone.requires_grad_(False)"), "warned", id="frozen"),
+        pytest.param(detached("self.n = 0", "self.n += 1"), "warned", id="counter"),
+        pytest.param(
+            detached("self.register_buffer('n', torch.zeros(()))", "self.n += 1"),
+            "warned",
+            id="buffer",
+        ),
+        pytest.param(f"{DETACHED}    def before_step(self, step): pass\n", "warned", id="hook"),
+    ],
+)
+def test_an_objective_must_reach_the_backbone_unless_it_may_be_in_a_warm_up(
+    planned, caplog, text, verdict
 ):
-    write(
-        "flow.py", OBJECTIVE.replace("1))) - target", f"1)){'.detach()' * is_detached}) - target")
-    )
+    write("flow.py", text)
     plan = planned()
     stage = plan.stages[pretrain(plan, "smoke", "mine", SOURCE, 0)]
+    refusal = pytest.raises(ConfigError, match="requires_grad_")
 
-    run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
+    with refusal if verdict == "refused" else nullcontext():
+        run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
 
-    assert ("detach()" in caplog.text) == is_detached
+    assert ("warm-up" in caplog.text) == (verdict == "warned")

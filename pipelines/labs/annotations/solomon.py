@@ -136,8 +136,11 @@ class _StudyCategories:
         present = {*map(category_key, categories)}
         template = {related for key in present for related in self._related[key]}
         # Tiers may be named after each file's animal or observer. Templates then share classes.
-        synonyms = set[str]().union(*(keys for keys in self._by_class.values() if keys & template))
-        foreign = in_study.difference(*(self._related[key] for key in synonyms)) if coded else set()
+        synonyms = [keys for keys in self._by_class.values() if len(keys) > 1]
+        linked = {*template}
+        while added := {*chain(*filter(linked.intersection, synonyms))} - linked:
+            linked.update(*(self._related[key] for key in added))
+        foreign = in_study - linked if coded else set()
         return renamed.without_behaviours(
             label
             for label, keys in self._by_class.items()

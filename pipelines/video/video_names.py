@@ -237,9 +237,9 @@ class VideoNames:
         for suffix in suffixes:
             for path in (path for path in index[key, suffix] if path not in ranks):
                 above = _folders_of(path)[: -len(suffix) or None]
-                depth = _count_shared(above, own)
+                depth = count_shared(above, own)
                 fits.append(fit := Fit(path, _spelling(written.name, path), depth < len(above)))
-                num_literal = _count_shared(literal, _casefolded(path).split("/")[-2::-1])
+                num_literal = count_shared(literal, _casefolded(path).split("/")[-2::-1])
                 ranks[path] = -len(suffix), -depth, -num_literal, fit.spelling, fit.is_elsewhere
             lowest = min(ranks.values())
             best = [fit for fit in fits if ranks[fit.path] == lowest]
@@ -261,7 +261,7 @@ class VideoNames:
         if not fit.is_elsewhere:
             return False
         written, folders = _folders_of(name), _folders_of(fit.path)
-        differing = _count_shared(written[::-1], folders[::-1]) + 1
+        differing = count_shared(written[::-1], folders[::-1]) + 1
         if differing > len(written):
             return False
         return (*folders[:-differing], written[-differing]) in self._folders
@@ -297,7 +297,7 @@ class VideoNames:
         return index
 
 
-def _count_shared(first: Iterable[str], second: Iterable[str]) -> int:
+def count_shared(first: Iterable[str], second: Iterable[str]) -> int:
     """Return the length of the common prefix."""
     return sum(takewhile(bool, map(eq, first, second, strict=False)))
 
@@ -362,6 +362,10 @@ def _folder_of(name: str) -> PurePosixPath:
 
 def _is_relative(folder: PurePosixPath) -> bool:
     return not re.match(r"/|\w+:", str(folder))
+
+
+def is_on_another_computer(folder: PurePosixPath) -> bool:
+    return not _is_relative(folder) and not os.path.isdir(folder)  # noqa: PTH112
 
 
 def matching_names(first: Collection[str], second: Collection[str]) -> list[tuple[str, str]]:

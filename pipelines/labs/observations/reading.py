@@ -87,6 +87,7 @@ def read_observations(
         }
         classes = _list_classes([*chain(*by_video.values())])
         table = VariableTable(variables, [*by_video]) if variables else None
+        assumptions += table.report_other_folders() if table else ()
         if trial:
             unplaced = {name: study.recordings[name].observations for name in unusable}
             trials, skipped = find_trials(

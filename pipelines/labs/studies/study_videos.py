@@ -26,6 +26,7 @@ from pipelines.video.video_names import Fit, VideoNames, ambiguous_name, is_roun
 
 # An annotation file, and a video's name in it.
 Mention = tuple[Path, str]
+MATCHED_BY_NAME = "matched by name, since the path differs"
 
 
 class RecordingIndex:
@@ -64,8 +65,8 @@ class Matches:
         if any(is_same_entry(literal, path) for literal in literal_paths):
             return
         if len(written.parts) > 1 or fit.spelling or any(map(isfile, literal_paths[:2])):
-            text = "matched by name, since the path differs"
-            self.assumptions.append(Assumption("video", text, f"{name} as {path.as_posix()}"))
+            where = f"{name} as {path.as_posix()}"
+            self.assumptions.append(Assumption("video", MATCHED_BY_NAME, where))
 
 
 class VideoMatcher:

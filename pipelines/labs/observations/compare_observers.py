@@ -2,6 +2,7 @@
 
 import logging
 import math
+import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import chain, product
@@ -27,6 +28,7 @@ from pipelines.labs.annotations.observed_table import (
 )
 from pipelines.labs.annotations.sheets import EventFile
 from pipelines.labs.annotations.skipped import Skipped, skipped_notes, whole_recordings
+from pipelines.labs.annotations.table_names import recording_name
 from pipelines.labs.annotations.timed_events import NOTHING, Event, with_length
 from pipelines.labs.features.step_source import video_digest
 from pipelines.labs.observations import metrics
@@ -53,7 +55,7 @@ from pipelines.labs.observations.subjects import (
 )
 from pipelines.labs.observations.variables import ADD_EMPTY, VariableTable, list_cells
 from pipelines.labs.studies.study import Study, StudySource, read_studies
-from pipelines.labs.studies.study_file import StudyFile
+from pipelines.labs.studies.study_file import Question, StudyFile
 from pipelines.labs.studies.study_recordings import NOT_OBSERVED, reconcile, unify_spellings
 from pipelines.labs.studies.study_scope import SKIP
 from pipelines.labs.studies.study_time import (
@@ -66,6 +68,7 @@ from pipelines.video.video_names import are_in_sibling_folders, matching_names
 log = logging.getLogger(__name__)
 
 _NO_LENGTH = "kappa needs the length of the video, but it was not found. Give its folder in {}"
+_NO_TIME = "none of its time is observed in both files"
 _TRAINED_ON = (
     "the model was trained on it. Validate the model on other recordings, or use the "
     "cross-validation in its training report"
@@ -244,6 +247,7 @@ def read_pairs(
                 for side, study in zip(sides, studies, strict=True)
             ]
         for study in studies:
+            _ask_about_continuations(study, skipped)
             placed_names = {part.video for _, sides in recordings for part in chain(*sides)}
             study.answers.check_answered(
                 placed_names | {observation.name for observation in chain(*partners)}
@@ -256,14 +260,25 @@ def read_pairs(
         scored = [*_score_sides(joined_chapters(recordings), all_answers, assumptions)]
     units = _find_units(scored, variables, independent, first.path)
     scored, notes = _keep_reviewed(scored)
-    pairs, left_out = _pairs(scored)
-    _warn_of_left_out(pairs, left_out)
+    pairs, has_left_out = _pairs(scored)
+    with_time = {pair.video for pair in pairs if pair.observed}
+    skipped |= {pair.video: _NO_TIME for pair in pairs if pair.video not in with_time}
     if not _measure_common_time(scored):
         problem = f"expected time that both {files} cover, found none"
         raise DatasetError("\n".join([problem, *notes, *skipped_notes(skipped)[:3]]))
-    _check_common_classes(pairs, bool(left_out and not notes), files)
+    _check_common_classes(pairs, has_left_out and not notes, files)
     compared = [observation for _, sides in recordings for observation in chain(*sides)]
     return ComparisonInput(pairs, skipped, assumptions, compared, notes, units)
+
+
+def _ask_about_continuations(study: Study, skipped: Skipped) -> None:
+    """Ask before b_part2.csv is skipped, since b would be compared without its events."""
+    for name, video in product(study.recordings.keys() & skipped.keys(), study.recordings):
+        _, path, _, (source, *_) = study.recordings[name]
+        is_longer = re.match(rf"{re.escape(Path(video).stem)}[\W_]", name)
+        if is_longer and not path and name == recording_name(source.file):
+            text = f"If {source.file} continues {video}, name that in a column video. Or skip it:"
+            study.answers.ask(Question("unusable_videos", name, text, (SKIP,)))
 
 
 def _check_common_classes(pairs: Sequence[Pair], has_left_out: bool, files: str) -> None:
@@ -321,11 +336,11 @@ def _match_recordings(
     first_names, second_names = (
         [*study.recordings, *whole_recordings(study.skipped, study.recordings)] for study in studies
     )
-    matches = matching_names(first_names, second_names)
+    by_name = matching_names(first_names, second_names)
     # The user may have said that a missing video is not its namesake in another folder.
     matches = [
         names
-        for names in matches
+        for names in by_name
         if not are_in_sibling_folders(*names)
         or all(
             study.answers.get("unusable_videos", study.answers.name(name)) != SKIP
@@ -333,7 +348,7 @@ def _match_recordings(
         )
     ]
     doubtful = [names for names in matches if are_in_sibling_folders(*names)]
-    if not matching_names(first_names, second_names) and len(first_names) == len(second_names) == 1:
+    if not by_name and len(first_names) == len(second_names) == 1:
         matches = doubtful = [(first_names[0], second_names[0])]
     if not matches:
         raise DatasetError(
@@ -472,8 +487,8 @@ def _measure_common_time(recordings: Sequence[_ScoredSides]) -> float:
     )
 
 
-def _pairs(recordings: Sequence[_ScoredSides]) -> tuple[list[Pair], dict[str, set[str]]]:
-    """Return a pair for each recording and subject, and the behaviours left out by recording."""
+def _pairs(recordings: Sequence[_ScoredSides]) -> tuple[list[Pair], bool]:
+    """Return a pair for each recording and subject, and whether any behaviour was left out."""
     pairs, left_out = [], dict[str, set[str]]()
     labels = {
         row.label for _, sides, _ in recordings for side in sides for row in side.observed.rows
@@ -486,16 +501,10 @@ def _pairs(recordings: Sequence[_ScoredSides]) -> tuple[list[Pair], dict[str, se
             pairs.append(pair._replace(video=name, group=sides[0].group or sides[1].group))
             if uncompared:
                 left_out.setdefault(name, set()).update(uncompared)
-    return pairs, left_out
-
-
-def _warn_of_left_out(pairs: Sequence[Pair], left_out: Mapping[str, set[str]]) -> None:
-    compared = {pair.video for pair in pairs if pair.observed}
-    if videos := sorted({pair.video for pair in pairs} - compared):
-        log.warning(f"{listed(videos, 5)}: left out, since no time is observed in both files")
-    if videos := sorted(compared & left_out.keys()):
-        labels = listed(sorted({label for video in videos for label in left_out[video]}))
-        log.warning(f"{listed(videos, 5)}: compared without what only one file observes: {labels}")
+    if videos := sorted({pair.video for pair in pairs if pair.observed} & left_out.keys()):
+        lacking = listed(sorted({label for video in videos for label in left_out[video]}))
+        log.warning(f"{listed(videos, 5)}: compared without what only one file observes: {lacking}")
+    return pairs, bool(left_out)
 
 
 def _warn_of_subjects(name: str, sides: Sequence[ScoredRecording], is_pooled: bool) -> None:

@@ -531,3 +531,104 @@ def test_the_chosen_observer_of_a_project_has_the_corrections():
     answered(edit, "all.boris: anna")
     totals = [time_budget("lab", observations=name)["total"].max() for name in ends]
     assert totals == [3, 5]
+
+
+@pytest.mark.parametrize(
+    ("table", "folder"), [("events.csv", r"D:\lab\raw"), ("anna/events.csv", "C:/Users/anna")]
+)
+def test_another_computers_folder_is_no_namesake_of_one_without_videos(table, folder):
+    Path("lab/a.avi").unlink()
+    Path("lab/raw").mkdir()
+    add_video("videos/a")
+    add_video("videos/b")
+    write(table, f"{folder}/a.avi 1 3 groom", f"{folder}/b.avi 1 2 groom")
+    assert len(annotated_recordings(CsvOptions(root="lab"))) == 2
+    edit()
+    assert budget() == {"a groom": 3, "b groom": 1}
+
+
+@pytest.mark.parametrize("name", ["b.avi", "control/b.avi"])
+def test_another_computers_folder_is_asked_about_beside_an_annotated_one(name):
+    Path("lab/a.avi").unlink()
+    add_video("control/a")
+    add_video("control/b")
+    write("control/b.csv", f"{name} 1 2 groom")
+    write("drug/a_events.csv", "D:/lab/drug/a.avi 1 9 groom")
+    assert answered(budget, "skip", "not_annotated") == {"b groom": 1}
+
+
+@pytest.mark.parametrize(
+    ("name", "length", "is_asked"),
+    [("a.avi", 40, False), ("a.avi", 41, True), ("a.mp4", 40, False)],
+)
+def test_a_search_of_a_vanished_folder_is_not_credited_to_another_video(name, length, is_asked):
+    add_video("drug/a")
+    write_search("lab/found.csv", searched("lab/drug/a.avi", (1, 3, "groom", 0.9)))
+    Path("lab/a.avi").unlink()
+    Path("lab/drug").rename("lab/control")
+    if (name, length) != ("a.avi", 40):
+        Path("lab/control/a.avi").unlink()
+        write_film(Path("lab/control", name), greys(length), fps=2)
+    if is_asked:
+        assert keys() == ["unusable_videos"]
+    assert answered(budget, *["same_video"] * is_asked)["a groom"] == 2
+
+
+@pytest.mark.parametrize(
+    ("rows", "is_matched"),
+    [
+        ([r"D:\lab\week2\m.avi"], True),
+        (["/Users/anna/raw/m.avi"], True),
+        (["D:/lab/week1/m.avi"], False),
+        (["D:/lab/drug/m.avi"], False),
+        (["D:/lab/raw/m.avi", "D:/lab/week2/n.avi"], False),
+        (["raw/m.avi"], False),
+    ],
+)
+def test_variables_follow_another_computers_paths_but_not_to_a_sibling_folder(rows, is_matched):
+    add_video("week2/m")
+    add_video("drug/m")
+    write("week2/events.csv", "m.avi 1 3 groom", "../a.avi 1 3 groom")
+    variables = pd.DataFrame({"video": ["a.avi", *rows], "dose": "high"})
+    table = time_budget("lab/week2/events.csv", variables=variables).set_index("video")
+    assert (table["dose"]["lab/week2/m.avi"] == "high") == is_matched
+
+
+def test_elan_tiers_that_other_files_link_by_their_classes_need_no_answer():
+    classes = {"a": ["peck"], "b": ["peck", "dust"], "c": ["dust", "preen"], "d": ["preen"]}
+    for video, labels in classes.items():
+        add_video(video)
+        rows = [(start, start + 1, label) for start, label in enumerate(labels)]
+        write_eaf(f"lab/{video}.eaf", {f"Hen {video}": rows}, [(f"{video}.avi", 0)])
+    totals = budget()
+    assert totals["a preen"] == totals["d peck"] == 0
+
+
+def test_a_comparison_asks_before_it_skips_a_continuation():
+    Path("lab/a.csv").write_text("start,end,label\n1,2,groom")
+    Path("lab/a2.csv").write_text("start,end,label\n1,2,groom")
+    Path("lab/a_part2.csv").write_text("start,end,label\n5,6,groom")
+    write("../other/ben.csv", "a 1 2 groom", "a 5 6 groom")
+
+    def count_matched():
+        return agreement("lab", "other/ben.csv")["matched"].max()
+
+    assert [question.item for question in list_questions(count_matched)] == ["a_part2"]
+    assert answered(count_matched, "skip") == 1
+    write("a_part2.csv", "a 5 6 groom")
+    assert answered(count_matched, "add") == 2
+
+
+def test_a_comparison_lists_a_recording_without_common_time_as_skipped():
+    add_video("b")
+    write("anna.csv", "a 0 5 nothing", "a 1 3 groom", "b 1 3 groom")
+    write("ben.csv", "a 10 15 nothing", "a 11 13 groom", "b 1 3 groom")
+    assert [*agreement("lab/anna.csv", "lab/ben.csv").attrs["skipped"]] == ["lab/a.avi"]
+
+
+def test_an_elan_tier_is_no_synonym_of_another_for_sharing_a_file():
+    rows = {"posture": [(1, 2, "sit")], "voice": [(1, 2, "bark")], "gaze": [(1, 2, "look")]}
+    for video, tiers in {"a": "posture", "b": "posture voice", "c": "voice gaze"}.items():
+        add_video(video)
+        write_eaf(f"lab/{video}.eaf", {t: rows[t] for t in tiers.split()}, [(f"{video}.avi", 0)])
+    assert "look in a.avi" in [question.item for question in list_questions(budget)]

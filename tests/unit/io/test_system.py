@@ -52,6 +52,17 @@ def test_cluster_jobs_share_a_lock_that_excludes_a_run(tmp_path):
         system.lock(run)
 
 
+@pytest.mark.parametrize("is_windows", sorted({True, system.IS_WINDOWS}))
+def test_a_locked_file_is_removed_and_closed(tmp_path, monkeypatch, is_windows):
+    path = tmp_path / "events.csv.unfinished"
+    file = atomic.open_locked(path)
+    monkeypatch.setattr(system, "IS_WINDOWS", is_windows)
+
+    atomic.remove_locked(path, file)
+
+    assert (file.closed, path.exists()) == (True, False)
+
+
 def test_a_folder_lock_waits_and_leaves_no_file(tmp_path):
     order = []
 

@@ -30,7 +30,7 @@ from pipelines.labs.studies.study_file import STUDY_FILE, Question, StudyFile
 from pipelines.labs.studies.study_videos import Mention, RecordingIndex, VideoMatcher, locate
 from pipelines.labs.tracks.track_files import without_track_files
 from pipelines.video.video_files import find_video_files, plain_path
-from pipelines.video.video_names import are_in_sibling_folders, is_on_another_computer, videos_in
+from pipelines.video.video_names import are_in_sibling_folders
 
 NO_EVENTS, NOT_ANNOTATED = "no_events", "not_annotated"
 SKIP = "skip"
@@ -113,8 +113,7 @@ def find_namesakes(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterato
     """Yield drug/a.mp4 if it was matched to control/a.mp4, but the user says it is another video.
 
     A renamed folder looks the same. A search's digest tells them apart; without one, ask only if
-    both folders are on disk or in the annotations. For another computer's path, a namesake folder
-    without videos counts only if other annotations belong to the video's folder.
+    both folders are on disk or in the annotations.
     """
     recorded_digests = cache(read_digests)
     folders = {mention: PurePosixPath(plain_path(mention[1])).parent for mention in paths}
@@ -124,12 +123,6 @@ def find_namesakes(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterato
         videos_by_file[mention[0]].add(video)
         if folders[mention].name.casefold() == video.parent.name.casefold():
             literal[video.parent][folders[mention]] = mention[1]
-    annotated_folders = {
-        video.parent
-        for (file, name), video in paths.items()
-        if video.parent.name == (folders[file, name].name or file.parent.name)
-        and file.name != USUAL_TABLE
-    }
     text = "These videos are missing, but another folder has one of the same name. Is it the same?"
     for (file, name), video in paths.items():
         if isfile(file.parent / plain_path(name)):  # noqa: PTH113 - may be too long
@@ -145,8 +138,6 @@ def find_namesakes(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterato
             continue
         sibling = video.parent.parent / folder.name
         is_on_disk = isdir(sibling) and not sibling.samefile(video.parent)  # noqa: PTH112
-        if is_on_disk and is_on_another_computer(folder) and video.parent not in annotated_folders:
-            is_on_disk = bool(videos_in(sibling))
         is_named = any(are_in_sibling_folders(name, other) for other in names.values())
         # A converted video has another digest too, but usually also another extension.
         is_doubtful = is_on_disk or is_named or (digest and Path(name).name == video.name)

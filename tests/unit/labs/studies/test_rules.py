@@ -536,15 +536,14 @@ def test_the_chosen_observer_of_a_project_has_the_corrections():
 @pytest.mark.parametrize(
     ("table", "folder"), [("events.csv", r"D:\lab\raw"), ("anna/events.csv", "C:/Users/anna")]
 )
-def test_another_computers_folder_is_no_namesake_of_one_without_videos(table, folder):
+def test_a_folder_without_videos_may_have_lost_them_or_be_a_namesake(table, folder):
     Path("lab/a.avi").unlink()
     Path("lab/raw").mkdir()
     add_video("videos/a")
     add_video("videos/b")
     write(table, f"{folder}/a.avi 1 3 groom", f"{folder}/b.avi 1 2 groom")
-    assert len(annotated_recordings(CsvOptions(root="lab"))) == 2
-    edit()
-    assert budget() == {"a groom": 3, "b groom": 1}
+    assert {*keys()} == {"unusable_videos"}
+    assert answered(budget, "same_video") == {"a groom": 2, "b groom": 1}
 
 
 @pytest.mark.parametrize("name", ["b.avi", "control/b.avi"])

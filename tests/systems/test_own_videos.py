@@ -147,6 +147,17 @@ def test_similar_clips_are_found(project):
     assert "/seitw" in motion(project, "search", "results/kafer_co_model", *arguments)
 
 
+def test_features_grow_and_are_inspected(project):
+    for videos in (CLIPS, "pool"):
+        motion(project, "embed", "results/kafer_co_model", videos, "-o", "all.parquet")
+        motion(project, "embed", "results/kafer_co_model", videos, "--every", "1", "-o", "arrays/")
+    motion(project, "inspect", "all.parquet", "-o", "all.html")
+
+    assert len(pd.read_parquet(project / "all.parquet")) == 10
+    assert len([*project.glob("arrays/**/*.npy")]) == 10
+    assert "übrig 1.avi" in (project / "all.html").read_text("utf-8")
+
+
 def test_a_documented_path_has_the_result(project):
     (hashed,) = project.glob(f"results/evaluation/{'[0-9a-f]' * 12}/overlap.parquet")
 

@@ -17,8 +17,8 @@ from pipelines.cli.arguments import (
     print_line,
     seconds,
 )
-from pipelines.cli.train import read_dataset_options
-from pipelines.io.errors import ConfigError, as_command, warn_of_unused
+from pipelines.cli.train import check_folders, read_dataset_options
+from pipelines.io.errors import as_command, warn_of_unused
 from pipelines.labs.inference.paths import check_model
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS, ZEROS
 
@@ -292,9 +292,7 @@ def _budget(args: argparse.Namespace) -> None:
 
 def _ask(args: argparse.Namespace) -> None:
     check_model(args.model_folder)
-    if not args.root.is_dir():
-        actual = "a file" if args.root.exists() else "no such path"
-        raise ConfigError(f"{args.root}: expected a folder of recordings, found {actual}")
+    check_folders(args.root)
     from pipelines.labs.labelling.ask_about_recordings import ask_in_browser
 
     options = read_dataset_options(args.root, args.tiers, args.table)

@@ -115,8 +115,9 @@ def find_events(
     check_number("bin_seconds", bin_seconds, MIN_BIN_SECONDS)
     criterion, out = make_criterion(min_gap, min_bout), output_path(out, [*ENDINGS, ".mp4"])
     variable_file = make_variable_file(variables)
-    if variable_file or independent:
-        _require_event_file("variables" if variable_file else "independent", out)
+    if (variable_file or independent) and (not out or out.suffix == ".mp4"):
+        name = option("variables" if variable_file else "independent")
+        raise ConfigError(f"{name} is for the time budget; give an event file in {option('out')}")
     videos, folder = checked_paths(videos), None
     if not isinstance(model, Model):
         if isinstance(model, Encoder):
@@ -143,23 +144,14 @@ def find_events(
                 collect_events(recording.video, recording.events, is_printing=True)
         for note in (*detections.track_use(), *detections.notes()):
             log.warning("%s", note)
-        files = (
-            _write(
+        files: Iterable[Path] = []
+        if out:
+            files = _write(
                 out, paths, detections, search.identity, bin_seconds, variable_table, independent
             )
-            if out
-            else []
-        )
     events = events_frame(detections)
     events.attrs["files"] = [*map(str, files)]
     return events
-
-
-def _require_event_file(name: str, out: Path | None) -> None:
-    if not out or out.suffix == ".mp4":
-        raise ConfigError(
-            f"{option(name)} is for the time budget; give an event file in {option('out')}"
-        )
 
 
 def _list_recordings(model: Model, paths: Sequence[str]) -> list[str]:

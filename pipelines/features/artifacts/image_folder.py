@@ -20,7 +20,7 @@ import msgspec
 
 from pipelines.features.artifacts import output_settings
 from pipelines.features.artifacts.image_store import PREFIXES, ImageSeries, ImageStore
-from pipelines.features.artifacts.output_settings import WrittenSeries, of_prefixes
+from pipelines.features.artifacts.output_settings import FLOAT_FORMAT, WrittenSeries, of_prefixes
 from pipelines.io.atomic import remove_partial_files, rename, write_bytes
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.file_identity import digest_if_present, digest_of
@@ -94,9 +94,7 @@ class ImageFolder:
                 if is_recorded := path.with_suffix(SETTINGS).exists():
                     values = _read_settings(path.with_suffix(SETTINGS))
                 else:
-                    key = (
-                        output_settings.FLOAT_FORMAT if prefix == "flow" else output_settings.FORMAT
-                    )
+                    key = FLOAT_FORMAT if prefix == "flow" else output_settings.FORMAT
                     values = {key: _read_record(path).series.format}
                 written.append(WrittenSeries(prefix, values, is_recorded, path in given))
         return written

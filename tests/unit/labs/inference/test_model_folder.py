@@ -71,3 +71,12 @@ def test_an_interrupted_export_may_be_replaced_but_not_foreign_weights(folder):
     (folder / CARD).write_text("# Another model")
     with pytest.raises(ConfigError, match=WEIGHTS):
         check_model_output(folder)
+
+
+def test_a_second_export_keeps_an_edited_card(folder):
+    write_model(folder, *build_parts(), "# mine\n")
+    assert not any(folder.glob("*.bak"))
+
+    (folder / CARD).write_text("# With my notes")
+    write_model(folder, *build_parts(), "# mine\n")
+    assert [path.read_text() for path in folder.glob("*.bak")] == ["# With my notes"]

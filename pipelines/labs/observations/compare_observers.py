@@ -273,11 +273,12 @@ def read_pairs(
 
 def _ask_about_continuations(study: Study, skipped: Skipped) -> None:
     """Ask before b_part2.csv is skipped, since b would be compared without its events."""
-    for name, video in product(study.recordings.keys() & skipped.keys(), study.recordings):
-        _, path, _, (source, *_) = study.recordings[name]
-        is_longer = re.match(rf"{re.escape(Path(video).stem)}[\W_]", name)
-        if is_longer and not path and name == recording_name(source.file):
-            text = f"If {source.file} continues {video}, name that in a column video. Or skip it:"
+    by_stem = {Path(video).stem.casefold(): video for video in study.recordings}
+    for name, (_, path, _, sources) in study.recordings.items():
+        prefixes = (name[: match.start()].casefold() for match in re.finditer(r"[\W_]", name))
+        video = max({by_stem.get(prefix, name) for prefix in prefixes} - {name}, default="")
+        if video and name in skipped and not path and name == recording_name(sources[0].file):
+            text = f"If {sources[0].file} continues {video}, name that in a column video. Or skip:"
             study.answers.ask(Question("unusable_videos", name, text, (SKIP,)))
 
 

@@ -582,11 +582,14 @@ def test_a_search_of_a_vanished_folder_is_not_credited_to_another_video(name, le
         (["D:/lab/drug/m.avi"], False),
         (["D:/lab/raw/m.avi", "D:/lab/week2/n.avi"], False),
         (["raw/m.avi"], False),
+        (["D:/lab/Week1/m.avi"], False),
+        (["D:/lab/saline/m.avi"], False),
     ],
 )
 def test_variables_follow_another_computers_paths_but_not_to_a_sibling_folder(rows, is_matched):
     add_video("week2/m")
     add_video("drug/m")
+    add_video("saline/other")
     write("week2/events.csv", "m.avi 1 3 groom", "../a.avi 1 3 groom")
     variables = pd.DataFrame({"video": ["a.avi", *rows], "dose": "high"})
     table = time_budget("lab/week2/events.csv", variables=variables).set_index("video")
@@ -606,15 +609,16 @@ def test_elan_tiers_that_other_files_link_by_their_classes_need_no_answer():
 def test_a_comparison_asks_before_it_skips_a_continuation():
     Path("lab/a.csv").write_text("start,end,label\n1,2,groom")
     Path("lab/a2.csv").write_text("start,end,label\n1,2,groom")
-    Path("lab/a_part2.csv").write_text("start,end,label\n5,6,groom")
+    Path("lab/b.avi.csv").write_text("start,end,label\n1,2,groom")  # It doesn't continue itself.
+    Path("lab/A_part2.csv").write_text("start,end,label\n5,6,groom")
     write("../other/ben.csv", "a 1 2 groom", "a 5 6 groom")
 
     def count_matched():
         return agreement("lab", "other/ben.csv")["matched"].max()
 
-    assert [question.item for question in list_questions(count_matched)] == ["a_part2"]
+    assert [question.item for question in list_questions(count_matched)] == ["A_part2"]
     assert answered(count_matched, "skip") == 1
-    write("a_part2.csv", "a 5 6 groom")
+    write("A_part2.csv", "a 5 6 groom")
     assert answered(count_matched, "add") == 2
 
 

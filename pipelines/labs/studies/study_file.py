@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import yaml
 
-from pipelines.io.atomic import rewrite_file, update_file
+from pipelines.io.atomic import decoded, rewrite_file, update_file
 from pipelines.io.errors import ConfigError, check_one_of, listed
 from pipelines.io.file_identity import digest_of
 from pipelines.io.system import absolute, relative
@@ -140,8 +140,8 @@ def store_answers(path: Path, answers: Mapping[Question, str]) -> None:
     """Append answers, so that the user's comments stay. A later answer replaces an earlier one."""
 
     def append() -> None:
-        before = path.read_bytes().rstrip() + b"\n" if path.exists() else _HEADER.encode()
-        rewrite_file(path, before + _format(answers).encode())
+        before = decoded(path, path.read_bytes())[0] if path.exists() else _HEADER
+        rewrite_file(path, f"{before.rstrip()}\n{_format(answers)}".encode())
 
     update_file(path, append)
 

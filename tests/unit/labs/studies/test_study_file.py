@@ -39,8 +39,9 @@ def test_printed_lines_answer_the_questions_once_they_are_filled_in(tmp_path):
     assert answers.folder == tmp_path
 
 
-def test_prompt_stores_answers_and_keeps_comments(tmp_path, monkeypatch):
-    (tmp_path / "study.yaml").write_text("# mine")
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])  # Windows PowerShell writes UTF-16.
+def test_prompt_stores_answers_and_keeps_comments(tmp_path, monkeypatch, encoding):
+    (tmp_path / "study.yaml").write_text("# mine", encoding)
     replies = iter(["each", "1", "maybe", "not_annotated", "2", "cage"])
     monkeypatch.setattr("builtins.input", lambda _: next(replies))
     open_questions(tmp_path, [*VIDEOS, UNIT]).prompt()

@@ -40,6 +40,15 @@ def test_the_file_appears_whole_when_the_block_ends(tmp_path):
     assert names(final.parent) == ["table.csv"]
 
 
+def test_a_full_disk_is_explained_even_if_the_partial_file_is_still_open(tmp_path, monkeypatch):
+    def refuse_as_windows(path, **_):
+        raise PermissionError(errno.EACCES, "in use", str(path))
+
+    monkeypatch.setattr(Path, "unlink", refuse_as_windows)
+    with pytest.raises(PipelineError, match="full"):
+        write(tmp_path / "table.parquet", OSError(errno.ENOSPC, "No space left on device"))
+
+
 def test_threads_may_write_the_same_file_at_once(tmp_path):
     both = Barrier(2)
 

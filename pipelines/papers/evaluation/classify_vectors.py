@@ -139,7 +139,6 @@ def svm_margins(
     if vectors.shape[1] > max(len(vectors), BLOCK_COLUMNS):
         vectors, unseen = _in_span(vectors, unseen)
     model = LinearSVC(C=cost, dual=is_dual, random_state=seed, max_iter=MAX_ITERATIONS)
-    vectors = np.asarray(vectors, np.float64)
     with warnings.catch_warnings(action="ignore", category=ConvergenceWarning):
         model.fit(vectors, labels)
     if model.n_iter_ >= MAX_ITERATIONS:  # Similar vectors slow the dual solver, not the primal one.

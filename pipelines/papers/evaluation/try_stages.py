@@ -5,6 +5,7 @@ import sys
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
+from inspect import unwrap
 from pathlib import Path
 
 import msgspec
@@ -30,6 +31,7 @@ from pipelines.papers.pretraining.pretrain_own import OwnTask
 from pipelines.papers.training import distributed
 from pipelines.papers.training.engine import on_device
 from pipelines.papers.training.fitting import Fit, choose_fit
+from pipelines.papers.training.monitors import weight_change
 from pipelines.papers.training.tasks import (
     Batch,
     Classification,
@@ -48,6 +50,7 @@ from pipelines.settings.training import RecipeConfig
 MAX_PIXELS = 3_000_000
 # An objective may reach the backbone in only some steps, chosen at random.
 NUM_GRADIENT_STEPS = 8
+_OPAQUE_STATE = re.compile(r"<generator | object at 0x|<locals>")  # A repr that may hide a counter.
 _NEEDS_GPU = re.compile(r"CUDA|NVIDIA|GPU")
 
 
@@ -158,52 +161,50 @@ def _try_training(
     if budget := budget_gb(device()):
         fit = choose_fit(task, batch, recipe, torch.device("meta"), budget)
     batch = videos_of(batch, slice(len(batch["video_id"]) // fit.num_micro_batches))
-    num_videos = len(batch["video_id"])
     is_cut = device().type == "cpu" and batch[modality][:, :, 0].numel() > MAX_PIXELS
+    test_batch = videos_of(batch, slice(2 if is_cut else None))
     try:
-        loss = _take_step(task, videos_of(batch, slice(2 if is_cut else None)), recipe, fit)
+        loss = _take_step(task, test_batch, recipe, fit)
     except RuntimeError, AssertionError, ValueError, IndexError:
         # Reducing the batch may have caused the error. Retry the whole batch as meta tensors.
         if is_cut and _runs_without_data(new_task(), batch):
             return
         raise
-    if num_videos == 1 < recipe.batch_size and not findings.has_gradient(task):
+    if len(batch["video_id"]) == 1 < recipe.batch_size and not findings.has_gradient(task):
         _take_step(task := new_task(), videos_of(whole, slice(2)), recipe, fit)
         findings.refuse_lack_of_negatives(task, values.get("code", "the loss"))
     if isinstance(task, OwnTask):
         findings.check_backbone_is_rebuilt(task.model, build(), values["code"])
-        _check_gradient(
-            task, videos_of(batch, slice(2 if is_cut else None)), recipe, values["code"]
-        )
+        _check_gradient(task, test_batch, recipe, values["code"])
         findings.warn_of_objective(task, loss, values["code"])
     else:
         findings.warn_of_linear_probe(task.model, backbone_name, values.get("trainable", "all"))
 
 
 def _check_gradient(task: OwnTask, batch: Batch, recipe: RecipeConfig, reference: str) -> None:
-    """Refuse an objective that gives the backbone no gradient, unless it may be in a warm-up.
-
-    A warm-up counts its steps, in a hook or an attribute. Only its training can judge it.
-    """
+    """Refuse a backbone without a gradient, unless a warm-up or moving average may train it."""
     weights = [weight for weight in task.model.backbone.parameters() if weight.requires_grad]
-    if not weights or any(hasattr(task.objective, hook) for hook in ("before_step", "after_step")):
+    has_hook = any(hasattr(task.objective, hook) for hook in ("before_step", "after_step"))
+    if has_hook or not weights or any(weight.grad is not None for weight in weights):
         return
-    attributes = _attributes(task.objective)
+    torch.optim.SGD(task.parameters(), lr=0.01).step()  # A moving average then has to follow.
+    state, change = _state(task.objective), weight_change(task.model.backbone)
     for step in range(1, NUM_GRADIENT_STEPS):
-        if any(w.grad is not None for w in weights) or _attributes(task.objective) != attributes:
-            return
         _take_step(task, batch, recipe, Fit(), step)
-    raise ConfigError(
-        f"{reference}: no gradient reaches the backbone, the only part that is saved; check for "
-        "detach(), no_grad() and copies of it. To freeze it on purpose, call "
-        "backbone.requires_grad_(False)"
-    )
+    is_trained = change(task) or any(weight.grad is not None for weight in weights)
+    if not is_trained and _state(task.objective) == state and not _OPAQUE_STATE.search(state):
+        raise ConfigError(
+            f"{reference}: no gradient reaches the backbone, the only part that is saved; check "
+            "for detach(), no_grad() and copies of it. To freeze it on purpose, call "
+            "backbone.requires_grad_(False). If it is trained in later steps, define before_step"
+        )
 
 
-def _attributes(objective: nn.Module) -> list[str]:
-    """Return the attributes and buffers of all layers but PyTorch's, such as batch norm."""
-    layers = (layer for layer in objective.modules() if not layer.__module__.startswith("torch."))
-    return [repr(vars(layer)) for layer in layers]
+def _state(objective: nn.Module) -> str:
+    """Describe whatever may count steps: attributes, buffers, class and global variables."""
+    layers = (layer for layer in objective.modules() if not hasattr(layer, "running_mean"))
+    scopes = *map(vars, [*layers, type(objective)]), unwrap(type(objective).forward).__globals__
+    return repr([scope[name] for scope in scopes for name in scope if not name.startswith("__")])
 
 
 def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit, step: int = 0) -> Tensor:

@@ -307,6 +307,14 @@ def test_a_named_run_has_only_the_tensorboard_events_of_its_latest_training(plan
 
 FEATURES = 'self.backbone(batch["rgb"].flatten(0, 1))'
 DETACHED = OBJECTIVE.replace(FEATURES, f"{FEATURES}.detach()")
+COPIED = "import copy\n" + OBJECTIVE.replace("self.backbone(", "self.student(").replace(
+    "self.weight = weight", "self.weight = weight; self.student = copy.deepcopy(backbone)"
+)
+MOVING_AVERAGE = f"""{COPIED.replace("noise = ", "self.average(); noise = ")}
+    def average(self):
+        for average, weight in zip(self.backbone.parameters(), self.student.parameters()):
+            average.data.lerp_(weight.data, 0.001)
+"""
 
 
 def detached(start, step="pass"):
@@ -327,6 +335,16 @@ def detached(start, step="pass"):
             "warned",
             id="buffer",
         ),
+        pytest.param(detached("self.head.n = 0", "self.head.n += 1"), "warned", id="in_a_layer"),
+        pytest.param(detached("Flow.n = 0", "Flow.n += 1"), "warned", id="class_variable"),
+        pytest.param(detached("pass", "global N; N += 1") + "N = 0", "warned", id="global"),
+        pytest.param(
+            detached("self.ramp = Ramp()", "self.ramp.n += 1") + "class Ramp: n = 0",
+            "warned",
+            id="helper_object",
+        ),
+        pytest.param(COPIED, "refused", id="copy"),
+        pytest.param(MOVING_AVERAGE, "warned", id="moving_average"),
         pytest.param(f"{DETACHED}    def before_step(self, step): pass\n", "warned", id="hook"),
     ],
 )

@@ -151,7 +151,7 @@ def _class_scores(table: pd.DataFrame) -> tuple[pd.DataFrame, pd.DataFrame]:
     labels, answers = table["label"], table["predicted"].replace("", REJECTED)
     classes = sorted({*labels, *answers} - {REJECTED})
     precision, recall, f1, support = precision_recall_fscore_support(
-        labels, answers, labels=classes, zero_division=0
+        labels, answers, labels=classes, average=None, zero_division=0
     )
     by_class = {"precision": precision, "recall": recall, "f1": f1, "clips": support.astype(int)}
     counts = pd.crosstab(labels, answers)

@@ -33,7 +33,7 @@ CONTENT, GROUP, SCENE = "content", "group", "scene"
 MIN_CAMERA_SHARE = 1 / 7
 
 SCENE_REMEDY = "If a scene has several recordings or subjects, name them in column group"
-COLUMN_REMEDY = "If clips with the same {} are independent, prefix that column's name with `note`"
+COLUMN_REMEDY = "If equal names in {} are different animals or recordings, prefix it with `note`"
 
 
 class Origin(NamedTuple):
@@ -146,7 +146,7 @@ def _list_choices(table: AnnotationTable, kinds: Sequence[str]) -> Iterator[str]
         elif kind == GROUP:
             yield f"Or, if the clips of a group are independent, correct it, or {DECLARATION}."
         else:
-            yield f"{COLUMN_REMEDY.format(kind)}."
+            yield f"If group holds treatments, rename it too. {COLUMN_REMEDY.format(kind)}."
 
 
 def _find_origins(

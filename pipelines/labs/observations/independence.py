@@ -86,7 +86,8 @@ def _ask_for_column(
         for name, by_video in partitions.items()
     }
     stored, *ignored = answers.get("independent").split(IGNORING)
-    is_stale = not {*ignored}.issuperset(divided.get(stored.casefold(), ()))
+    divided_names = {*map(str.casefold, divided.get(stored.casefold(), ()))}
+    is_stale = not divided_names.issubset(map(str.casefold, ignored))
     if stored and not stored.startswith("<") and not is_stale:
         return stored
     readings = dict[object, str]()  # A column for each way to group the videos.

@@ -10,10 +10,7 @@ from pipelines.labs.annotations.intervals import within
 from pipelines.labs.annotations.observation import Observation
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.observations.budget_table import StudyBudget
-from pipelines.labs.observations.caveats import (
-    list_detected,
-    measure_review,
-)
+from pipelines.labs.observations.caveats import list_detected, measure_review
 from pipelines.labs.observations.scored_recording import ScoredRecording
 
 

@@ -221,6 +221,14 @@ def test_one_answer_declares_ear_marks_reused_across_cages(tmp_path, num_marks):
     assert ask_for_units(EACH, cells, tmp_path).number == 6
 
 
+def test_an_ignored_column_may_be_spelled_in_another_case(tmp_path):
+    (tmp_path / "study.yaml").write_text("independent: Group ignoring mouse id")
+    cells = [(video, "group", cage) for video, cage in zip(EACH, TWICE, strict=True)]
+    cells += [(video, "Mouse ID", f"mark{n % 3}") for n, video in enumerate(EACH)]
+
+    assert ask_for_units(EACH, cells, tmp_path).number == 6
+
+
 def test_a_shared_stimulus_animal_does_not_hide_that_mice_recur(tmp_path):
     pairs = zip(EACH, TWICE, strict=True)
     cells = [(video, "subject", name) for video, mouse in pairs for name in (mouse, "stimulus")]

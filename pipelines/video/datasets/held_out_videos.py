@@ -61,24 +61,24 @@ def shown_clips(
     from pipelines.video.footage_search import find_footage  # slow to load
 
     shown = find_footage(videos, clips)
-    for video_id, clip_id in [*_namesakes(videos.files, clips.files, labelled, shown)]:
-        shown.setdefault(video_id, set()).add(clip_id)
     clip_ids = {clip.video_id for clip in clips.files}
     by_group = defaultdict[str, set[str]](set)
     for clip in labelled:
         if clip.group and clip.video_id in clip_ids:
             by_group[clip.group].add(clip.video_id)
-    for video in videos.files:
-        for group in by_group.keys() & possible_groups(video, recording):
-            shown.setdefault(video.video_id, set()).update(by_group[group])
+    named = [
+        (video.video_id, clip_id)
+        for video in videos.files
+        for group in possible_groups(video, recording)
+        for clip_id in by_group.get(group, ())
+    ]
+    for video_id, clip_id in [*named, *_namesakes(videos.files, clips.files, labelled)]:
+        shown.setdefault(video_id, set()).add(clip_id)
     return shown
 
 
 def _namesakes(
-    videos: Sequence[ProbedFile],
-    clips: Sequence[ProbedFile],
-    labelled: Sequence[ProbedVideo],
-    shown: dict[str, set[str]],
+    videos: Sequence[ProbedFile], clips: Sequence[ProbedFile], labelled: Sequence[ProbedVideo]
 ) -> Iterator[tuple[str, str]]:
     """Yield the ids of videos and clips with the same length and unique name, as after cropping."""
 
@@ -93,16 +93,13 @@ def _namesakes(
     files = {(name(video), video.checksum) for video in videos}
     files -= {(name(clip), clip.checksum) for clip in clips}
     versions = Counter(stem for stem, _ in files)
-    videos = [v for v in videos if name(v) in by_name and not GENERIC_NAME.fullmatch(name(v))]
-    originals = [v for v in videos if by_name[name(v)].video_id in shown.get(v.video_id, ())]
-    # Another day's fly1.mp4 has the frame size of the clip, or of a namesake that shows the clip.
-    # The original of a cropped clip has neither.
-    sizes = {(name(video), video.height, video.width) for video in (*clips, *originals)}
     for video in videos:
-        stem = name(video)
-        is_trial = TRIAL_NAME.fullmatch(stem) and (stem, video.height, video.width) in sizes
+        if (stem := name(video)) not in by_name or GENERIC_NAME.fullmatch(stem):
+            continue
+        # Another day's fly1.mp4 has the clip's frame size, unlike the original of a cropped clip.
+        is_as_large = (video.height, video.width) == (by_name[stem].height, by_name[stem].width)
         is_recurring = versions[stem] > 2 and NUMBERED.search(stem)
-        if not (is_recurring or is_trial):
+        if not (is_recurring or (is_as_large and TRIAL_NAME.fullmatch(stem))):
             segments[video.path].append(video)
     for parts in segments.values():
         clip, seconds = by_name[name(parts[0])], sum(part.duration_seconds for part in parts)
@@ -133,9 +130,12 @@ def leaking_videos(
     shown = shown_clips(videos, labelled._replace(files=clips), manifest, tested.recording)
     by_path = defaultdict[str, set[str]](set)
     for video in videos.files:
-        by_path[video.path].update(shown.get(video.video_id, ()))
+        if video.video_id in shown:
+            by_path[video.path] |= shown[video.video_id]
     clip_sets = _clips_by_recording(clips, labelled)
-    paths = {path for path, ids in by_path.items() if any(map(ids.issuperset, clip_sets))}
+    paths = {
+        path for path, ids in by_path.items() if any(clip_ids <= ids for clip_ids in clip_sets)
+    }
     recordings = [video for video in videos.files if video.path in paths]
     examples = labelled._replace(files=training_examples(manifest, tested.split))
     shared = find_footage(videos._replace(files=recordings), examples)

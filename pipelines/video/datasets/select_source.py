@@ -118,13 +118,14 @@ def _without_tests(
     leaking, read_video = set[str](), _thumbnail_reader(args.thumbnails)
     for tested, manifest, thumbnails in zip(splits, args.tested, args.test_thumbnails, strict=True):
         labelled = read_manifest(manifest, "select_split")
+        clips = held_out_clips(labelled, tested.split)
         # The split's own training clips were checked for leaks when the split was made.
         trained = {clip.video_id for clip in labelled if clip.roles.get(tested.split) == "train"}
         candidates = [video for video in videos if video.video_id not in trained]
         searched = Videos(Path(root), candidates, read_video)
         dataset = Videos(Path(tested.root), labelled, _thumbnail_reader([thumbnails]))
         leaking |= leaking_videos(searched, dataset, labelled, tested)
-        _report_short_clips(candidates, held_out_clips(labelled, tested.split), tested)
+        _report_short_clips(candidates, clips, tested)
     if leaking:
         log.info("left out: %s", ", ".join(sorted(leaking)))
         files = sorted({video.path for video in videos if video.video_id in leaking})

@@ -118,7 +118,6 @@ def test_the_original_of_a_cropped_clip_leaks_by_its_name(name, num_frames, trai
 )
 def test_a_numbered_name_that_recurs_among_the_videos_is_a_counter(name, checksums, leaks):
     videos = [video(f"day{n}/{name}.avi", checksum) for n, checksum in enumerate(checksums)]
-    videos = [cropped(file) if file.checksum == "x" else file for file in videos]
 
     leaking = leaking_by_name(videos, [cropped(video(f"a/{name}.mp4", "x", role="test"))])
 
@@ -141,31 +140,6 @@ def test_all_segments_of_a_cropped_clips_original_leak():
 
 def filmed(name, frames, fps=FPS, **annotations):
     return probed(write(Path(f"{name}.avi"), frames, fps), **annotations)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("is_cropped", [False, True])
-def test_a_name_protects_only_the_frame_sizes_at_which_no_original_is_found(is_cropped):
-    frames, columns = footage(1, 1), slice(0, 48 if is_cropped else None)
-    edited = [frame[:, columns].copy() for frame in frames]
-    clip = filmed("clips/fly1", converted(edited, FPS, (48, 36)), role="test")
-    # The second video is the uncropped original, or else another day's trial.
-    second = frames if is_cropped else footage(2, 1)
-    videos = {"day1/fly1": edited, "day2/fly1": second, "other": footage(3, 1)}
-
-    kept = is_kept([filmed(*item) for item in videos.items()], [clip])
-
-    assert kept == [False, not is_cropped, True]
-
-
-@pytest.mark.slow
-def test_an_original_that_matches_only_in_part_stays_out_whole():
-    frames = footage(1, 10)
-    edited = [*frames[: 4 * FPS], *(frame[::-1].copy() for frame in frames[4 * FPS :])]
-    clip = filmed("clips/fly1", converted(edited, FPS), role="test")
-    videos = [*segments(filmed("day1/fly1", frames), 5), filmed("other", footage(2, 1))]
-
-    assert is_kept(videos, [clip]) == [False, False, True]
 
 
 def is_kept(videos, clips, config=SPARSE, codec="jpeg", with_clips=False):

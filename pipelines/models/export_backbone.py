@@ -18,12 +18,13 @@ from pipelines.settings.clips import ClipConfig
 
 # Name of the torch.export format, which stores the architecture with the weights.
 PROGRAM = "pt2"
+CHECKPOINT_SUFFIXES = (".pth", ".pyth", ".pt")
 
 
 def export_backbone(path: Path, library: str, out: Path, code: str | None = None) -> Path:
     """Write a network without its classifier to `out`; return the JSON file that describes it."""
     description_path = out.with_suffix(".json")
-    suffixes = (".pt2",) if library == PROGRAM else (".pth", ".pyth", ".pt")
+    suffixes = (".pt2",) if library == PROGRAM else CHECKPOINT_SUFFIXES
     if out.suffix not in suffixes or out.resolve() == path.resolve():
         raise ConfigError(f"-o: expected a new file that ends in {suffixes[0]}, found {out}")
     check_output(description_path, _is_description)
@@ -62,6 +63,15 @@ def export_backbone(path: Path, library: str, out: Path, code: str | None = None
             "std": [255 * value for value in clips.rgb_std],
             "format_shape": "NCTHW",
         }
+    for sibling in map(out.with_suffix, (".pt2", *CHECKPOINT_SUFFIXES)):
+        if sibling != out and sibling.is_file() and _is_exported(sibling):
+            former = json.loads(description_path.read_bytes())
+            description = former | json.loads(json.dumps(description))
+            if any(description[key] != former[key] for key in former.keys() - {"format", "notes"}):
+                raise ConfigError(
+                    f"{description_path} describes {sibling}, whose architecture or input differs "
+                    f"from that of {out}. Remove {sibling}, or choose another output name (-o)"
+                )
     write_text(description_path, json.dumps(description, indent=2) + "\n")
     write_bytes(out, buffer.getvalue())
     return description_path

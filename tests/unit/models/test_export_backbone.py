@@ -106,3 +106,16 @@ def test_a_backbone_that_no_library_has_is_a_program(tmp_path, modality):
     torch.testing.assert_close(features, backbone(clips))
     torch.testing.assert_close(torch.export.load(out).module()(clips[:1]), backbone(clips[:1]))
     assert ("scale_px" if modality == "flow" else "mean") in description["input"]
+
+
+@pytest.mark.slow
+def test_exports_that_share_a_description_are_both_described(tmp_path, monkeypatch):
+    monkeypatch.setattr(torch.export, "export", lambda *arguments, **options: nn.Identity())
+    monkeypatch.setattr(torch.export, "save", lambda program, file: file.write(b"archive/"))
+    _, _, first = export(tmp_path, "s3d", "torchvision")
+
+    with pytest.raises(ConfigError, match=r"motionfit\.pth"):
+        export(tmp_path, "s3d", "pt2", config={"clips": CLIPS | {"crop_px": 64}})
+    assert not (tmp_path / "motionfit.pt2").exists()
+
+    assert export(tmp_path, "s3d", "pt2")[2] == first | {"format": "pt2"}

@@ -478,9 +478,10 @@ def _export(args: argparse.Namespace) -> None:
     if args.format in BACKBONE_FORMATS:
         _export_backbone(args)
         return
-    from pipelines.labs.inference.model_folder import check_model_output, joined, write_model
+    from pipelines.labs.inference.model_folder import CARD, check_model_output, joined, write_model
     from pipelines.labs.inference.trained_run import model_card, read_run, test_score
     from pipelines.labs.inference.training_clips import with_frame_digests
+    from pipelines.runner.edited_tables import back_up_edited, record_written
 
     if args.format == "onnx" or (args.format is None and str(args.out).endswith(".onnx")):
         _export_onnx(args)
@@ -497,7 +498,9 @@ def _export(args: argparse.Namespace) -> None:
     runs = [read_run(Path(path)) for path in args.models]
     config, arrays = joined(runs)
     card = model_card(args.out.name, runs, test_score(runs))
+    back_up_edited([args.out / CARD])
     write_model(args.out, with_frame_digests(config, runs), arrays, card)
+    record_written([args.out / CARD])
     print_line(f"{args.out}: see its README.md for usage")
 
 

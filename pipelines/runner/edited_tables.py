@@ -1,4 +1,4 @@
-"""Back up the tables that a person has corrected, before a job replaces them."""
+"""Back up the tables and model cards that a person has edited, before they are replaced."""
 
 from collections.abc import Iterable
 from contextlib import suppress
@@ -13,13 +13,13 @@ EDITABLE_RULES = {"join_events", "join_predictions"}
 WRITTEN = ".written"  # Suffix of the file with an output's checksum before any manual edit.
 
 
-def record_written(outputs: Iterable[str]) -> None:
+def record_written(outputs: Iterable[str | Path]) -> None:
     for path in map(Path, outputs):
         with suppress(FileNotFoundError):
             write_text(digest_path(path, WRITTEN), file_digest(path))
 
 
-def back_up_edited(outputs: Iterable[str]) -> None:
+def back_up_edited(outputs: Iterable[str | Path]) -> None:
     """Back up all outputs of a job if one was edited; a table of events needs its sidecar file."""
     paths = [path for path in map(Path, outputs) if path.is_file()]
     if edited := [path for path in paths if not _is_as_written(path)]:

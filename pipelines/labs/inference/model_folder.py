@@ -22,7 +22,6 @@ from pipelines.features.encoder_names import MODEL_CONFIG
 from pipelines.features.network_config import NetworkConfig
 from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import write_bytes
-from pipelines.io.backups import back_up_file
 from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.file_identity import digest_of, file_digest
@@ -157,12 +156,10 @@ def is_exported_onnx(path: Path) -> bool:
 
 def write_model(folder: Path, config: ModelConfig, arrays: Arrays, card: str) -> None:
     """Write a model folder. `config.json` is written last, since it signals a complete model."""
-    weights, card_bytes = packed(arrays), f"{card}\n{written_by()}\n".encode()
-    if (folder / CARD).is_file() and (folder / CARD).read_bytes() != card_bytes:
-        back_up_file(folder / CARD, f"{folder / CARD} had other content")  # It may be edited.
     for name in (CONFIG, ONNX):
         (folder / name).unlink(missing_ok=True)
-    write_bytes(folder / CARD, card_bytes)
+    weights = packed(arrays)
+    write_bytes(folder / CARD, f"{card}\n{written_by()}\n".encode())
     write_bytes(folder / WEIGHTS, weights)
     config = msgspec.structs.replace(config, weights_sha256=digest_of(weights))
     fields = {"format": len(FOLDER_MIGRATIONS), **msgspec.structs.asdict(config)}

@@ -1,9 +1,11 @@
 import pytest
 
 from pipelines import load_model
+from pipelines.cli.main import build_parser, main
 from pipelines.features.encoder_names import only_embeds
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.provenance import written_by
+from pipelines.labs.inference import model_folder, trained_run, training_clips
 from pipelines.labs.inference.model_folder import (
     CARD,
     CONFIG,
@@ -73,10 +75,17 @@ def test_an_interrupted_export_may_be_replaced_but_not_foreign_weights(folder):
         check_model_output(folder)
 
 
-def test_a_second_export_keeps_an_edited_card(folder):
-    write_model(folder, *build_parts(), "# mine\n")
-    assert not any(folder.glob("*.bak"))
+def test_a_second_export_backs_up_only_an_edited_card(tmp_path, monkeypatch):
+    monkeypatch.setattr(trained_run, "read_run", str)
+    monkeypatch.setattr(trained_run, "test_score", lambda runs: None)
+    monkeypatch.setattr(trained_run, "model_card", lambda name, runs, score: f"# {runs}")
+    monkeypatch.setattr(model_folder, "joined", lambda runs: build_parts())
+    monkeypatch.setattr(training_clips, "with_frame_digests", lambda config, runs: config)
 
-    (folder / CARD).write_text("# With my notes")
-    write_model(folder, *build_parts(), "# mine\n")
-    assert [path.read_text() for path in folder.glob("*.bak")] == ["# With my notes"]
+    def export(run):
+        main(build_parser().parse_args(["export", run, "-o", str(tmp_path)]))
+        return [path.read_text() for path in tmp_path.glob("*.bak")]
+
+    assert export("first") == export("second") == []
+    (tmp_path / CARD).write_text("# With my notes")
+    assert export("third") == export("fourth") == ["# With my notes"]

@@ -25,7 +25,6 @@ from pipelines.features.artifacts.output_settings import (
 )
 from pipelines.io.errors import ConfigError
 from pipelines.io.system import locked_folder
-from pipelines.labs.features.step_source import video_digest
 from pipelines.settings.sections import Section, as_yaml
 
 # The command-line option for each key of the settings.
@@ -83,9 +82,8 @@ class Output:
         for prefix in {series.prefix for series in self._to_verify}:
             if not self.folder.has_any_series_of(store, prefix):
                 raise self._unknown_settings()
-        root, files = self._videos.root, self._videos.files
-        digests = {key: video_digest(root / file) for key, file in files.items()}
-        self.folder.update(store, digests, self._videos.is_selection, self.values)
+        videos = self._videos.files if self._videos.is_selection else None
+        self.folder.update(store, videos, self.values)
 
     def _agreed_value(self, key: str) -> object:
         value = self.values[key]

@@ -10,7 +10,7 @@ import logging
 import os
 import re
 import zlib
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -108,13 +108,12 @@ class ImageFolder:
                 return True
         return False
 
-    def update(
-        self, store: ImageStore, digests: Mapping[str, str], is_selection: bool, settings: Section
-    ) -> None:
-        """Write the missing images and the lists of videos, and remove outdated images and lists.
+    def update(self, store: ImageStore, selection: Iterable[str] | None, settings: Section) -> None:
+        """Write the missing images and the lists of videos, and remove outdated images.
 
-        `digests` has the content hash of each given video; with `is_selection`, other videos keep
-        their images. `settings` are those of `store`, and are recorded for images that have none.
+        If `selection` is given, videos outside it keep their images. `settings` are those that
+        `store` was computed with. They are also recorded for existing images that have no settings
+        yet.
         """
         self.claim(key.partition("/")[2] for key in store.index)
         # Commas and percent signs are escaped in video ids, but not in folder names.
@@ -122,11 +121,9 @@ class ImageFolder:
         # A missing list of videos suggests that the last update was killed and left partial files.
         if not all(map(Path.exists, self.lists.values())):
             remove_partial_files(self._path)
-        origins = {}
         for path in self.lists.values():
-            origins[path] = {**(origin_of(path) or {}), **digests} if is_selection else digests
             path.unlink(missing_ok=True)
-        selected = {*map(unquote, digests)} if is_selection else None
+        selected = None if selection is None else {*map(unquote, selection)}
         counts = {
             prefix: self._keep_or_remove_others(prefix, video_ids, selected, settings)
             for prefix in self._prefixes
@@ -134,24 +131,15 @@ class ImageFolder:
         for video, video_id in counted(video_ids.items(), len(video_ids), "unpack images"):
             for prefix in self._prefixes:
                 counts[prefix][video] = self._write_series(store, video_id, video, prefix, settings)
-        lists = {path: _format_list(counts[prefix]) for prefix, path in self.lists.items()}
-        write_files(lists, origins)
-        for path in sorted({self._path / name for name in LISTS.values()} - {*lists}):
-            if self._is_outdated(path, digests, is_selection):
-                path.unlink()
-                log.warning(f"Removed {path}, whose images are outdated; extract them again too")
+        write_files({path: _format_list(counts[prefix]) for prefix, path in self.lists.items()})
+        for path in sorted({self._path / name for name in LISTS.values()} - {*self.lists.values()}):
+            if self._has_removed_images and path.exists():
+                log.warning(f"The images listed in {path} may be outdated; extract them again too")
         if unlisted := [*filter(_has_space, video_ids)]:
             log.warning(
                 "These videos have images, but are not in the lists, since mmaction2 can't read "
                 f"names with spaces: {listed(unlisted, len(unlisted))}. Rename them if you use it"
             )
-
-    def _is_outdated(self, path: Path, digests: Mapping[str, str], is_selection: bool) -> bool:
-        """Return whether an unedited list has images of a video that was replaced or removed."""
-        if not (former := origin_of(path)):  # Release 0.16 recorded no digests.
-            return former is not None and self._has_removed_images
-        videos = former.keys() & digests.keys() if is_selection else former
-        return any(digests.get(video) != former[video] for video in videos)
 
     def _keep_or_remove_others(
         self, prefix: str, videos: Collection[str], selected: set[str] | None, settings: Section

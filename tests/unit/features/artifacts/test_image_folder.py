@@ -17,7 +17,7 @@ def contents(folder):
 
 def unpack(shard, out):
     store = ImageStore([shard])
-    ImageFolder(out, "mine", out.with_name("videos"), store.kind).update(store, {}, False, {})
+    ImageFolder(out, "mine", out.with_name("videos"), store.kind).update(store, None, {})
     return contents(out)
 
 

@@ -71,22 +71,6 @@ def test_single_videos_get_the_settings_of_each_folder(motion):
     assert not Path("other/float_flow_list.txt").exists()
 
 
-@pytest.mark.parametrize("given", ["videos", "videos/a.avi"])
-def test_no_list_has_images_of_a_replaced_video(motion, make_video, given):
-    motion("flow videos -o out")
-    make_video(Path("videos/new.avi"), num_frames=7, size=(48, 64))
-    motion("frames videos --format png -o out")
-    assert Path("out/flow_list.txt").read_text() == "a 6\nday/b 6\n"
-
-    make_video(Path("videos/a.avi"), num_frames=5, size=(48, 64), seed=1)
-    motion(f"frames {given} -o out")
-    assert not Path("out/flow_list.txt").exists()
-
-    motion("flow videos --format png -o out")
-    motion("frames videos -o out")
-    assert Path("out/flow_list.txt").read_text() == "a 4\nday/b 6\nnew 6\n"
-
-
 def contents(*folders):
     paths = [*Path().glob("*.yaml"), *(path for name in folders for path in Path(name).rglob("*"))]
     return {path: path.read_bytes() for path in paths if path.is_file()}

@@ -63,14 +63,14 @@ def export_backbone(path: Path, library: str, out: Path, code: str | None = None
             "std": [255 * value for value in clips.rgb_std],
             "format_shape": "NCTHW",
         }
-    for sibling in map(out.with_suffix, (".pt2", *CHECKPOINT_SUFFIXES)):
-        if sibling != out and sibling.is_file() and _is_exported(sibling):
+    for sibling in filter(Path.is_file, map(out.with_suffix, (".pt2", *CHECKPOINT_SUFFIXES))):
+        if sibling != out and _is_exported(sibling) and not sibling.samefile(path):
             former = json.loads(description_path.read_bytes())
             description = former | json.loads(json.dumps(description))
             if any(description[key] != former[key] for key in former.keys() - {"format", "notes"}):
                 raise ConfigError(
                     f"{description_path} describes {sibling}, whose architecture or input differs "
-                    f"from that of {out}. Remove {sibling}, or choose another output name (-o)"
+                    f"from that of {out}. Choose another output name (-o)"
                 )
     write_text(description_path, json.dumps(description, indent=2) + "\n")
     write_bytes(out, buffer.getvalue())

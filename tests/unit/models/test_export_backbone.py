@@ -19,7 +19,7 @@ from pipelines.models.weights import ModelMeta, save_model
 CLIPS = {"num_frames": 8, "crop_px": 32, "rgb_mean": [0.4, 0.5, 0.6], "rgb_std": [0.2, 0.2, 0.25]}
 
 
-def export(folder, name, library, modality="rgb", config=None):
+def export(folder, name, library, modality="rgb", config=None, stem="motionfit"):
     """Export a network; return its backbone, the file and the description."""
     model = build_classifier(name, NUM_CHANNELS[modality], 5, 0.0, seed=0).eval()
     torch.manual_seed(0)
@@ -29,10 +29,10 @@ def export(folder, name, library, modality="rgb", config=None):
             tensor += 0.1 * torch.rand_like(tensor)
     stamp = {"config": json.dumps(config or {"clips": CLIPS})}
     save_model(folder / "model.pt", ModelMeta(name, modality, 5), model.state_dict(), stamp)
-    out = folder / ("motionfit.pt2" if library == "pt2" else "motionfit.pth")
+    out = folder / (f"{stem}.pt2" if library == "pt2" else f"{stem}.pth")
     arguments = ["export", str(folder / "model.pt"), "--format", library, "-o", str(out)]
     main.main(main.build_parser().parse_args(arguments))
-    return model.backbone, out, json.loads((folder / "motionfit.json").read_text())
+    return model.backbone, out, json.loads(out.with_suffix(".json").read_text())
 
 
 def run_snippet(folder, file_name):
@@ -119,3 +119,13 @@ def test_exports_that_share_a_description_are_both_described(tmp_path, monkeypat
     assert not (tmp_path / "motionfit.pt2").exists()
 
     assert export(tmp_path, "s3d", "pt2")[2] == first | {"format": "pt2"}
+
+
+@pytest.mark.slow
+def test_the_source_of_an_export_is_not_taken_for_an_earlier_export(tmp_path):
+    export(tmp_path, "s3d", "torchvision", stem="model")
+    config = {"clips": CLIPS | {"crop_px": 64}}
+
+    *_, description = export(tmp_path, "s3d", "torchvision", config=config, stem="model")
+
+    assert description["input"]["crop_px"] == 64

@@ -57,7 +57,9 @@ def test_the_metrics_are_those_of_scikit_learn(add, folder, motion, monkeypatch,
     pairs, classes = (table["label"], table["predicted"]), [*result.by_class.index]
     assert result.accuracy == metrics.accuracy_score(*pairs)
     assert result.interval[0] <= result.accuracy < result.interval[1] < 1
-    expected = metrics.precision_recall_fscore_support(*pairs, labels=classes, zero_division=0)
+    expected = metrics.precision_recall_fscore_support(
+        *pairs, labels=classes, average=None, zero_division=0
+    )
     assert np.array_equal(result.by_class.T, expected)
     matrix = metrics.confusion_matrix(*pairs, labels=[*classes, ""])
     assert np.array_equal(result.confusion, matrix[:-1])

@@ -577,7 +577,7 @@ def test_a_search_of_a_vanished_folder_is_not_credited_to_another_video(name, le
     ("rows", "is_matched"),
     [
         ([r"D:\lab\week2\m.avi"], True),
-        (["/Users/anna/raw/m.avi"], True),
+        (["/Volumes/anna/raw/m.avi"], True),
         (["D:/lab/week1/m.avi"], False),
         (["D:/lab/drug/m.avi"], False),
         (["D:/lab/raw/m.avi", "D:/lab/week2/n.avi"], False),

@@ -8,6 +8,7 @@ has no batch norm, whose statistics are each process's own, and dropout is off.
 import json
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -17,8 +18,8 @@ import torch
 from torch import nn
 
 from pipelines.models.backbones import BACKBONES, Backbone
-from pipelines.models.device import compile_backbones
 from pipelines.models.heads import build_classifier
+from pipelines.models.preparation import prepare_network
 from pipelines.papers.pretraining import (
     pretrain_clip_order,
     pretrain_distinit,
@@ -35,7 +36,6 @@ from pipelines.papers.training.distributed import join, leave, rank
 from pipelines.papers.training.engine import CheckpointFolder, Run, train
 from pipelines.papers.training.optimizer import build_optimizer, in_steps
 from pipelines.papers.training.tasks import Batch
-from pipelines.papers.training.trainer import Training
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.pretraining import AnyRecipe
 from pipelines.settings.training import Precision
@@ -100,6 +100,15 @@ def without_norm(channels: int) -> Backbone:
 
 
 @patch.dict(BACKBONES, {BACKBONE: without_norm})
+def built(objective: str, folder: Path, device: torch.device, options=None, changes=None, **inputs):
+    """Return an objective's recipe and training, with changed options, recipe and context."""
+    command, default_options, default_changes = OBJECTIVES[objective]
+    recipe = _recipe(
+        objective, default_options | (options or {}), default_changes | (changes or {})
+    )
+    return recipe, command.build(replace(_context(recipe, folder, device), **inputs), recipe)
+
+
 def found_by(
     objective: str,
     folder: Path,
@@ -119,16 +128,14 @@ def found_by(
         num_micro_batches: Parts of each batch.
     """
     torch.manual_seed(0)
-    command, options, changes = OBJECTIVES[objective]
-    recipe = _recipe(objective, options, changes)
-    training: Training = command.build(_context(recipe, folder, device), recipe)
+    recipe, training = built(objective, folder, device)
     for layer in training.task.modules():
         if isinstance(layer, nn.Dropout):
             layer.p = 0.0
-    compile_backbones(training.task)
+    prepare_network(training.task, device, precision)
     schedule = in_steps(recipe.schedule, training.num_videos, recipe.videos_per_step)
     recipe = msgspec.structs.replace(recipe, schedule=schedule, precision=precision)
-    task = training.task.to(device)
+    task = training.task
     run = Run(task, build_optimizer(task.parameters(), recipe.optimizer), recipe)
     run.num_micro_batches = num_micro_batches
     checkpoints = CheckpointFolder(folder / f"state-{objective}-{rank()}", IDENTITY, [])

@@ -1,4 +1,4 @@
-"""Device selection, mixed precision and `torch.compile`.
+"""Device selection and mixed precision.
 
 The device is a machine setting and does not enter any content hash.
 """
@@ -6,25 +6,21 @@ The device is a machine setting and does not enter any content hash.
 import logging
 import os
 import re
-import shutil
 import threading
 from contextlib import AbstractContextManager, nullcontext
 from functools import cache
-from types import MethodType
 
 import torch
-from torch import Tensor, nn
+from torch import Tensor
 from torch.nn import functional
 
 from pipelines.io.errors import ConfigError, MissingGpuError
 from pipelines.io.gpu_slots import local_gpu, reserve_gpu, visible_gpus
-from pipelines.models.backbones import Backbone
-from pipelines.models.own_backbone import OwnBackbone
 from pipelines.settings.training import Precision
 
 log = logging.getLogger(__name__)
 
-DEVICE_VARIABLE = "PIPELINE_DEVICE"
+DEVICE_VARIABLE, COMPILATION_VARIABLE = "PIPELINE_DEVICE", "PIPELINE_COMPILE_NETWORKS"
 # The oldest driver for each major version of CUDA, from NVIDIA's "Minor Version Compatibility".
 MIN_DRIVERS = {"12": 525, "13": 580}
 OTHER_BUILD = "install another build of PyTorch, as docs/gpu.md describes"
@@ -148,7 +144,13 @@ def exclusive(device: torch.device) -> AbstractContextManager[object]:
     return nullcontext() if device.type == "cpu" else _GPU_LOCK
 
 
-MEMORY_FORMATS = {4: torch.channels_last, 5: torch.channels_last_3d}
+@cache
+@torch.inference_mode(mode=False)
+def constant(values: tuple[object, ...], device: torch.device) -> Tensor:
+    """Return a tensor that is uploaded only once, without waiting for a GPU. Don't modify it."""
+    if device.type != "cuda":
+        return torch.tensor(values, device=device)
+    return torch.tensor(values).pin_memory().to(device, non_blocking=True)
 
 
 def resolve_precision(precision: Precision, device: torch.device) -> Precision:
@@ -184,54 +186,6 @@ def arithmetic(precision: Precision, device: torch.device) -> AbstractContextMan
     return torch.autocast(device.type, getattr(torch, precision), cache_enabled=False)
 
 
-def channels_last(module: nn.Module) -> None:
-    """Convert convolution weights to the channels-last memory format, in place.
-
-    cuDNN then keeps activations in the layout that tensor cores need in half precision.
-    """
-    for parameter in module.parameters():
-        if (layout := MEMORY_FORMATS.get(parameter.ndim)) is not None:
-            parameter.data = parameter.data.contiguous(memory_format=layout)
-
-
-# Environment variable for the setting compute.compile_networks. Only `Backbone.run_stages` is
-# compiled; objectives and hooks run eagerly. docs/costs.md has the speed-up.
-VARIABLE = "PIPELINE_COMPILE_NETWORKS"
-COMPILERS = ("gcc", "clang", "cc")
-
-
 def is_compilation_enabled() -> bool:
-    return os.environ.get(VARIABLE, "False") == "True"
-
-
-def compile_backbones(task: nn.Module) -> None:
-    """Wrap each backbone of a task in `torch.compile`, if compilation is enabled.
-
-    Parameter names do not change. Shapes are static, because training uses one input shape and
-    dynamic kernels are slower.
-    """
-    if not is_compilation_enabled():
-        return
-    if not os.environ.get("CC") and not any(map(shutil.which, COMPILERS)):
-        raise ConfigError(
-            "compute.compile_networks is true, but there is no C compiler: none of "
-            f"{', '.join(COMPILERS)} is on PATH and CC names none; install one or set it to false"
-        )
-    for part in task.modules():
-        if isinstance(part, OwnBackbone):
-            part.network.compile(dynamic=False)
-        elif isinstance(part, Backbone):
-            # Compile the unbound function, so that a deep copy of the backbone uses its own
-            # weights.
-            compiled = torch.compile(type(part).run_stages, dynamic=False)
-            part.run_stages = MethodType(compiled, part)  # type: ignore[method-assign]
-
-
-def uncompiled() -> AbstractContextManager[object]:
-    """Return a context in which compiled networks run eagerly.
-
-    Validation videos differ in their number of clips, and each new shape takes seconds to compile.
-    """
-    if not is_compilation_enabled():
-        return nullcontext()
-    return torch.compiler.set_stance("force_eager")
+    """Return the setting compute.compile_networks."""
+    return os.environ.get(COMPILATION_VARIABLE) == "True"

@@ -15,7 +15,7 @@ from torch.nn.utils import parametrize
 from pipelines.io.errors import ConfigError
 from pipelines.models.backbones import Backbone, build_backbone, initialise_weights
 from pipelines.models.memory import forward_in_parts
-from pipelines.settings.training import HEAD, Trainable, trained_stages
+from pipelines.settings.training import HEAD, Precision, Trainable, trained_stages
 
 # Hidden width of `OrderHead` for each pair of clips.
 ORDER_WIDTH = 512
@@ -29,6 +29,7 @@ class Classifier(nn.Module):
     Attributes:
         frozen: Names of the stages that are not trained and stay in evaluation mode.
         is_updating_frozen: Whether BatchNorm layers of frozen stages stay in training mode.
+        training_precision: The precision in which a stored model was trained.
     """
 
     def __init__(self, backbone: Backbone, num_classes: int, dropout: float) -> None:
@@ -38,6 +39,7 @@ class Classifier(nn.Module):
         self.fc = nn.Linear(backbone.num_features, num_classes) if num_classes else nn.Identity()
         self.frozen: frozenset[str] = frozenset()
         self.is_updating_frozen = False
+        self.training_precision: Precision = "float32"
 
     @property
     def stage_names(self) -> tuple[str, ...]:
@@ -241,9 +243,14 @@ def score_video(model: Classifier, views: Tensor, average: str) -> VideoScore:
     """Average the predictions for a video's views (R, C, T, S, S); needs evaluation mode."""
     batches = torch.split(views, VIEW_BATCH_SIZE)
     features = [forward_in_parts(model, batch, model.features) for batch in batches]
-    inputs = [as_embedding(torch.cat(features))] if average == "embedding" else features
-    logits = torch.cat([model.classify(part) for part in inputs]).float().cpu()
-    mean = torch.cat(features).float().mean(dim=0).cpu()
+    return score_features(model, torch.cat(features), average)
+
+
+@torch.inference_mode()
+def score_features(model: Classifier, features: Tensor, average: str) -> VideoScore:
+    """Score a video by its views' features (R, D), which are on the device of the last layer."""
+    inputs = as_embedding(features) if average == "embedding" else features
+    logits, mean = model.classify(inputs).float().cpu(), features.float().mean(dim=0).cpu()
     return VideoScore(average_clips(logits, average), functional.normalize(mean, dim=0))
 
 

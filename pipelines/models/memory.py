@@ -18,7 +18,7 @@ from torch.utils._pytree import tree_leaves, tree_map_only
 from pipelines.io import gpu_slots
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.memory_budget import configured_gb, does_not_fit, needed_gb
-from pipelines.models.device import uncompiled
+from pipelines.models.preparation import uncompiled
 from pipelines.models.recomputation import forward_hooks, recompute_activations
 from pipelines.settings.training import Precision
 

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypedDict
+from typing import TypedDict, cast, get_args
 
 import msgspec
 import torch
@@ -23,7 +23,7 @@ from pipelines.io.upgrade.formats import check_format
 from pipelines.models.backbones import NUM_CHANNELS
 from pipelines.models.heads import Classifier, build_classifier, load_state
 from pipelines.settings.clips import ClipConfig
-from pipelines.settings.training import KEPT_NOTE, KEPT_SETTINGS
+from pipelines.settings.training import KEPT_NOTE, KEPT_SETTINGS, Precision
 
 ARTIFACT = "model"
 VERSION = MODEL_FORMAT
@@ -74,6 +74,13 @@ class StoredModel:
         settings = json.loads(self.stamp.get("config", "{}"))
         clips = settings.get("clips") or settings.get("recipe", {}).get("clips")
         return msgspec.convert(clips, ClipConfig) if clips else None
+
+    def training_precision(self) -> Precision:
+        """Return the precision that a network was trained in; float32 for imported weights."""
+        recipe = json.loads(self.stamp.get("config", "{}")).get("recipe", {})
+        precision = self.stamp.get("precision") or recipe.get("precision")
+        # A training that has resumed on another kind of GPU records both of its precisions.
+        return cast(Precision, precision) if precision in get_args(Precision) else "float32"
 
 
 def save_model(
@@ -140,7 +147,7 @@ def load_classifier(path: Path, rule: str) -> tuple[Classifier, ModelMeta]:
     channels = NUM_CHANNELS[meta.modality]
     model = build_classifier(meta.backbone, channels, meta.num_classes, meta.dropout, seed=0)
     load_state(model, stored.state)
-    model.eval()
+    model.eval().training_precision = stored.training_precision()
     return model, meta
 
 

@@ -7,6 +7,7 @@ import h5py
 import msgspec
 import numpy as np
 import torch
+from torch.utils.data import default_collate
 
 from pipelines.features.clips.clip_dataset import ClipDataset, SampleKey, step_batches
 from pipelines.features.flow.edge_store import EdgeSettings, EdgeShardWriter, EdgeStore, sobel_edges
@@ -40,8 +41,14 @@ def pseudo_motions():
         for seed, picture in enumerate(pictures[:, 0]):
             literal_clips(picture, seed, motion)
 
-    ours = rate(lambda: motion.generate(torch.from_numpy(pictures), range(NUM_PICTURES)), num_clips)
-    return Contest(ours, rate(peer, num_clips))
+    def ours():
+        items = [
+            {"image": torch.from_numpy(image)} | motion.draw({"seed": seed, "index": 0})
+            for seed, image in enumerate(pictures)
+        ]
+        motion(default_collate(items))
+
+    return Contest(rate(ours, num_clips), rate(peer, num_clips))
 
 
 @benchmark(

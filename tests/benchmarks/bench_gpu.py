@@ -1,36 +1,36 @@
-"""What a GPU does: training with the paper's presets in bfloat16, their loaders, and flow.
+"""What a GPU does: each paper's step in every candidate form, and trainings with their loaders.
 
-Skipped where there is no GPU. All times are wall-clock times that end with the GPU's work.
-Ceilings of the card are measured in the same run: what its matrix units do on large products in
-bfloat16, and what it copies.
+Skipped where there is no GPU. All times are wall-clock times that end with the GPU's work. The peer
+of a step is plain PyTorch: the same layers in bfloat16 and channels-last, on a ready batch.
 """
 
 import gc
 import itertools
+import math
 import os
 from functools import partial
 
 import cv2
 import numpy as np
 import torch
-from torch.utils.flop_counter import FlopCounterMode
+from torch.nn import functional
 
 from pipelines.features.flow.edge_store import EdgeSettings, EdgeShardWriter, EdgeStore
-from pipelines.features.flow.raft import RaftFlow, RaftNetwork
 from pipelines.models.backbones import NUM_CHANNELS
-from pipelines.models.device import VARIABLE, arithmetic, channels_last, compile_backbones
+from pipelines.models.device import arithmetic
 from pipelines.models.heads import build_classifier, trainable_stages
+from pipelines.models.preparation import prepare_network
 from pipelines.papers.training.clip_sources import ClipSource, training_batches
 from pipelines.papers.training.optimizer import build_optimizer
 from pipelines.papers.training.tasks import Classification
 from pipelines.settings.clips import ClipConfig
-from pipelines.settings.motion import RaftParameters
 from pipelines.settings.preset import StudentRecipe
-from pipelines.settings.training import FinetuningRecipe
+from pipelines.settings.training import FinetuningRecipe, OptimizerConfig
 from pipelines.video.frame_store import FrameStore
 from tests.benchmarks.contest import Contest, benchmark, now, rate
 from tests.benchmarks.material import made, moving_texture, preset_value
-from tests.benchmarks.recipes import CPU, bare_networks, build_recipe, engine_rate
+from tests.benchmarks.recipes import bare_networks, build_recipe, engine_rate
+from tests.benchmarks.step_forms import align_channels, flatten_layers
 from tests.shards import write_frame_shard
 
 GPU = torch.device("cuda")
@@ -41,11 +41,24 @@ NUM_NAMES = 6144
 # What loaders have ready beforehand must be gone before the clock starts.
 NUM_WORKERS = len(os.sched_getaffinity(0))
 QUEUED_BATCHES = 2 * NUM_WORKERS
-# Of a recipe, before and within a measurement. Batches of so many clips keep the GPU busy for
-# longer than loaders take; a row of its own compares the two.
-EARLIER_STEPS, RECIPE_STEPS = 3, 6
-MATRIX_SIDE, NUM_PRODUCTS = 8192, 20
-RAFT_SIZE, RAFT_UPDATES, RAFT_BATCH = (256, 344), 20, 32
+# Steps of a recipe before and within a measurement.
+EARLIER_STEPS, RECIPE_STEPS = 3, 20
+# Each paper's main backbones, and the (clips, frames, px) of their batches.
+BATCHES = {
+    "r2plus1d-18": (48, 16, 112),
+    "modist-r50": (64, 8, 224),
+    "motion-r50": (64, 16, 224),
+    "r2plus1d-10-mosi": (90, 16, 112),
+    "r3d-18": (256, 16, 112),
+}
+FORMS = (
+    ("aligned",),
+    ("aligned", "2D"),
+    ("compiled",),
+    ("aligned", "compiled"),
+    ("aligned", "2D", "compiled"),
+    ("aligned", "2D", "compiled", "CUDA graphs"),
+)
 # Recipe -> the preset whose network and clips are its paper's.
 RECIPE_PRESETS = {
     "vcop": "paper",
@@ -100,14 +113,6 @@ def edges(preset):
     return EdgeStore([made(f"gpu-edges-{preset}.h5", write)])
 
 
-def prepare(task, precision, is_compiled):
-    """Lay a task out as a training does, and compile it or not."""
-    if precision == "bfloat16":
-        channels_last(task)
-    os.environ[VARIABLE] = str(is_compiled)
-    compile_backbones(task)
-
-
 def self_training():
     recipe = preset_value("paper", "training.self_training", StudentRecipe)
     backbone = preset_value("paper", "backbones.appearance")
@@ -123,85 +128,72 @@ def loaded_batches(recipe):
     )
 
 
-def bare_steps(precision, is_compiled):
-    """Steps on one ready batch of self-training, as the engine takes them, and their clips."""
-    task, recipe = self_training()
-    clips = preset_value("paper", "clips", ClipConfig)
-    shape = (recipe.batch_size, recipe.clips_per_video)
-    side = (clips.num_frames, clips.crop_px, clips.crop_px)
-    batch = {
-        "rgb": torch.randn(*shape, NUM_CHANNELS["rgb"], *side, device=GPU),
-        "label": torch.randint(NUM_CLASSES, shape, device=GPU),
-    }
-    optimizer = build_optimizer(task.parameters(), recipe.optimizer)
-    prepare(task, precision, is_compiled)
+def bare_steps(backbone, form=(), is_training=True):
+    """Return a function that takes steps on a ready batch, and the loss of its first step."""
+    # As in a training, which must resume exactly.
+    torch.backends.cudnn.deterministic = True
+    torch.manual_seed(0)
+    num_clips, num_frames, side = BATCHES[backbone]
+    clips = torch.randn(num_clips, NUM_CHANNELS["rgb"], num_frames, side, side, device=GPU)
+    labels = torch.randint(NUM_CLASSES, (num_clips,), device=GPU)
+    model = build_classifier(backbone, NUM_CHANNELS["rgb"], NUM_CLASSES, 0.0, 0).train(is_training)
+    prepare_network(model, GPU, "bfloat16")
+    if "aligned" in form:
+        align_channels(model.backbone)
+    if "2D" in form:
+        flatten_layers(model.backbone)
+    if "compiled" in form:
+        torch.compiler.reset()
+        options = {"deterministic": True, "triton.cudagraphs": "CUDA graphs" in form}
+        model.backbone.compile(dynamic=False, options=options)
+    optimizer = build_optimizer(model.parameters(), OptimizerConfig())
 
-    def steps():
-        task.train()
-        for _ in range(NUM_STEPS):
+    def steps(num_steps=NUM_STEPS):
+        for _ in range(num_steps):
             optimizer.zero_grad(set_to_none=True)
-            with arithmetic(precision, GPU):
-                loss = task(batch)["loss"]
-            loss.backward()
-            optimizer.step()
+            with arithmetic("bfloat16", GPU), torch.set_grad_enabled(is_training):
+                loss = functional.cross_entropy(model(clips), labels)
+            if is_training:
+                loss.backward()
+                optimizer.step()
+        return loss.item()
 
-    return steps, NUM_STEPS * recipe.batch_size * recipe.clips_per_video
-
-
-def bare_rate(precision="bfloat16", is_compiled=True):
-    return rate(*bare_steps(precision, is_compiled))
+    return steps, steps(1)
 
 
-@benchmark(
-    "R(2+1)D-18 step, bfloat16, channels last, compiled",
-    unit="clips/s",
-    peer="its products at the card's measured bfloat16 rate (limit)",
-)
-def utilisation():
-    task, _ = self_training()
-    clip = torch.randn(1, 1, 3, 16, 112, 112, device=GPU)
-    with FlopCounterMode(display=False) as counter:
-        label = torch.zeros(1, 1, dtype=torch.int64, device=GPU)
-        task({"rgb": clip, "label": label})["loss"].backward()
-    matrices = [torch.randn(MATRIX_SIDE, MATRIX_SIDE, device=GPU).bfloat16() for _ in range(2)]
-
-    def products():
-        for _ in range(NUM_PRODUCTS):
-            torch.mm(*matrices)
-
-    num_clips = NUM_PRODUCTS * 2 * MATRIX_SIDE**3 / counter.get_total_flops()
-    return Contest(bare_rate(), rate(products, num_clips), 3)
+def against_plain(backbone, form, is_training):
+    reset_memory()
+    (ours, loss), (peer, plain_loss) = (bare_steps(backbone, f, is_training) for f in (form, ()))
+    assert math.isclose(loss, plain_loss, rel_tol=0.02), (loss, plain_loss)
+    num_clips = NUM_STEPS * BATCHES[backbone][0]
+    return Contest(rate(ours, num_clips), rate(peer, num_clips), 3)
 
 
-@benchmark("R(2+1)D-18 step, bfloat16, compiled", "clips/s", peer="as written", target=1.0)
-def compiled():
-    return Contest(bare_rate(), bare_rate(is_compiled=False), 3)
-
-
-@benchmark(
-    "R(2+1)D-18 step, bfloat16, channels last",
-    unit="clips/s",
-    peer="float32, channels first",
-    target=1.5,
-)
-def narrow():
-    return Contest(bare_rate(is_compiled=False), bare_rate("float32", is_compiled=False), 3)
-
-
-@benchmark(
-    "greatest memory of a step of 48 clips, bfloat16, compiled",
-    unit="bytes",
-    peer="float32, channels first",
-    target=1.5,
-)
-def memory():
-    def peak(steps):
+def memory_against_plain(backbone, form):
+    def peak(words):
+        steps, _ = bare_steps(backbone, words)
         reset_memory()
-        steps()
-        return float(torch.cuda.max_memory_allocated())
+        steps(2)
+        return torch.cuda.max_memory_allocated()
 
-    ours, peer = (bare_steps(*told)[0] for told in (("bfloat16", True), ("float32", False)))
-    return Contest(partial(peak, ours), partial(peak, peer), 3)
+    return Contest(partial(peak, form), partial(peak, ()), 1, has_warm_up=False)
+
+
+for backbone, form in itertools.product(BATCHES, FORMS):
+    name, aim = f"{backbone}, {' + '.join(form)}", 2.0 if backbone == "r2plus1d-18" else 1.5
+    for work, is_training in ("training", True), ("inference", False):
+        benchmark(f"{work} of {name}", "clips/s", "plain PyTorch", aim)(
+            partial(against_plain, backbone, form, is_training)
+        )
+    if "CUDA graphs" not in form:  # Their memory is reserved, not allocated.
+        benchmark(f"memory of a step of {name}", "bytes", "plain PyTorch", 1.0)(
+            partial(memory_against_plain, backbone, form)
+        )
+
+
+def plain_rate():
+    """Clips per second of torchvision's R(2+1)D-18, whose layers the built-in one has."""
+    return rate(bare_steps("r2plus1d-18")[0], NUM_STEPS * BATCHES["r2plus1d-18"][0])
 
 
 def reset_memory():
@@ -214,8 +206,8 @@ def reset_memory():
 @benchmark(
     f"clips from the loader, {NUM_WORKERS} processes, paper preset",
     unit="clips/s",
-    peer="bare compiled steps take",
-    target=1.0,
+    peer="plain PyTorch's steps take",
+    target=2.0,
 )
 def loader():
     _, recipe = self_training()
@@ -228,22 +220,24 @@ def loader():
                 started = now()
         return (num_batches - 1) * recipe.batch_size * recipe.clips_per_video / (now() - started)
 
-    return Contest(ours, bare_rate(), 3)
+    return Contest(ours, plain_rate(), 3)
 
 
 @benchmark(
-    "self-training with its loader, paper preset, bfloat16, compiled",
+    "self-training with its loader, paper preset, bfloat16",
     unit="clips/s",
-    peer="bare compiled step on a ready batch",
-    target=0.85,
+    peer="plain PyTorch",
+    target=2.0,
 )
 def student():
     task, recipe = self_training()
-    return Contest(loaded_rate(task, recipe, loaded_batches(recipe), 3 * NUM_STEPS), bare_rate(), 3)
+    return Contest(
+        loaded_rate(task, recipe, loaded_batches(recipe), 3 * NUM_STEPS), plain_rate(), 3
+    )
 
 
 @benchmark(
-    "fine-tuning conv4 to fc with its loader, paper preset, bfloat16, compiled",
+    "fine-tuning conv4 to fc with its loader, paper preset, bfloat16",
     unit="clips/s",
     peer="the same on batches that are there",
     target=0.85,
@@ -263,26 +257,9 @@ def fine_tuning():
 
 def loaded_rate(task, recipe, batches, num_steps):
     """Clips per second of the engine."""
-    prepare(task, "bfloat16", is_compiled=True)
+    prepare_network(task, GPU, "bfloat16")
     clips = recipe.batch_size * recipe.clips_per_video
     return engine_rate(task, batches, recipe, num_steps, QUEUED_BATCHES, clips, "bfloat16", GPU)
-
-
-@benchmark("RAFT, 20 updates, 344x256", "pairs/s", peer="the same on one core")
-def raft():
-    torch.manual_seed(0)
-    network = RaftNetwork("things")
-    pictures = [*moving_texture(2 * RAFT_BATCH + 1, RAFT_SIZE, 0)]
-    parameters = RaftParameters("things", RAFT_UPDATES, batch_pairs=RAFT_BATCH)
-
-    def pairs(device, count):
-        def stream():
-            for _ in RaftFlow(network, parameters, device).stream(pictures[: count + 1], 1):
-                pass
-
-        return rate(stream, count)
-
-    return Contest(pairs(GPU, 2 * RAFT_BATCH), pairs(CPU, 1), 3)
 
 
 def recipe_steps(recipe, preset):
@@ -293,7 +270,7 @@ def recipe_steps(recipe, preset):
     chosen, training = build_recipe(preset, recipe, store, maps, GPU)
     task, told = training.task, {"precision": "bfloat16", "device": GPU}
     peer = rate(bare_networks(training, RECIPE_STEPS, **told), RECIPE_STEPS)
-    prepare(task, "bfloat16", is_compiled=False)
+    prepare_network(task, GPU, "bfloat16")
     ours = engine_rate(task, training.batches, chosen, RECIPE_STEPS, EARLIER_STEPS, **told)
     # A slow first of three is never the median, so that it serves as the warm-up.
     return Contest(ours, peer, 3, has_warm_up=False)

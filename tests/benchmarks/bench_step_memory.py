@@ -40,7 +40,7 @@ def train(task, batch, fit):
         recompute_activations(task)
     run = Run(task, build_optimizer(task.parameters(), RECIPE.optimizer), RECIPE)
     for _ in range(2):
-        take_step(run, task, [batch], CPU, {}, Path())
+        take_step(run, task, [batch], CPU)
         run.record({"validation_score": 0.0})
 
 

@@ -12,7 +12,7 @@ from pipelines.models.device import arithmetic
 from pipelines.models.heads import build_classifier
 from pipelines.papers.pretraining.method import Context
 from pipelines.papers.training.clip_sources import ClipSource
-from pipelines.papers.training.engine import Batches, CheckpointFolder, Run, on_device, train
+from pipelines.papers.training.engine import Batches, CheckpointFolder, Run, train
 from pipelines.papers.training.optimizer import build_optimizer
 from pipelines.papers.training.tasks import Task
 from pipelines.papers.training.trainer import Training
@@ -64,8 +64,8 @@ def engine_rate(
 ):
     """Units per second of the engine with its loader, after some earlier steps each time.
 
-    Only the first step of a run waits for its clips, and the last one has none to read meanwhile:
-    neither counts. Steps handle so many units, and have one batch each.
+    Neither the loader's start nor the final validation counts. Steps handle so many units, and have
+    one batch each.
     """
     run = Run(task, build_optimizer(task.parameters(), recipe.optimizer), recipe)
     identity = dict.fromkeys(("module", "code", "config", "seed"), "")
@@ -75,10 +75,10 @@ def engine_rate(
         begun = []
 
         def noted(first: int, last: int):
-            for batch in batches(first, last):
+            for number, batch in enumerate(batches(first, last)):
+                if number in (num_earlier, num_earlier + num_steps):
+                    begun.append(now())
                 yield batch
-                # A step begins by asking for the next one's batch.
-                begun.append(now())
 
         # The engine counts on from the steps done, so that every repetition has new batches.
         last = run.step + num_earlier + num_steps + 1
@@ -87,7 +87,7 @@ def engine_rate(
             optimizer=recipe.optimizer, schedule=schedule, checkpoint="last", precision=precision
         )
         train(run, noted, None, checkpoints, math.inf, device, "benchmark")
-        return num_steps * units / (begun[-1] - begun[num_earlier])
+        return num_steps * units / (begun[1] - begun[0])
 
     return measured
 
@@ -108,7 +108,7 @@ def bare_networks(training: Training, num_steps: int, precision="float32", devic
     # It may embed all videos, which no other step does.
     task.before_step(0)
     hooks = [network.register_forward_pre_hook(note) for network in networks]
-    task(on_device(next(iter(training.batches(0, 1))), device))
+    task(next(iter(training.batches(0, 1))))
     for hook in hooks:
         hook.remove()
 

@@ -11,9 +11,10 @@ import torch
 from torch import nn
 
 from pipelines.io import memory_budget
-from pipelines.models.device import VARIABLE, compile_backbones
+from pipelines.models.device import COMPILATION_VARIABLE
 from pipelines.models.heads import Classifier
 from pipelines.models.memory import inference_batch_size
+from pipelines.models.preparation import prepare_network
 from pipelines.models.recomputation import recompute_activations
 from pipelines.models.stages import Backbone
 from pipelines.papers.training.engine import Run, take_step
@@ -21,7 +22,7 @@ from pipelines.papers.training.optimizer import build_optimizer
 from pipelines.papers.training.tasks import Classification
 from pipelines.settings.training import RecipeConfig
 from tests.compiler import needs_compiler
-from tests.joint_objectives import OBJECTIVES, found_by
+from tests.joint_objectives import CPU, OBJECTIVES, found_by
 
 pytestmark = [pytest.mark.numerics, pytest.mark.slow]
 
@@ -68,7 +69,7 @@ def test_compiled_networks_learn_every_objective_alike(
     tiny_dataset, baseline, monkeypatch, objective
 ):
     expected = baseline(objective)
-    monkeypatch.setenv(VARIABLE, "True")
+    monkeypatch.setenv(COMPILATION_VARIABLE, "True")
 
     found = found_by(objective, tiny_dataset.folder)
 
@@ -80,9 +81,10 @@ def test_compiled_networks_learn_every_objective_alike(
 @pytest.fixture
 def traced(monkeypatch):
     """A network that is traced as for compilation, without C++."""
-    monkeypatch.setenv(VARIABLE, "True")
+    monkeypatch.setenv(COMPILATION_VARIABLE, "True")
     monkeypatch.setenv("CC", "any")
-    monkeypatch.setattr(torch, "compile", partial(torch.compile, backend="aot_eager"))
+    trace = partial(torch.compile, backend="aot_eager", dynamic=False)
+    monkeypatch.setattr(torch, "compile", lambda function, **options: trace(function))
     torch.compiler.reset()
     stem = nn.Sequential(nn.Conv3d(3, 4, 3), nn.BatchNorm3d(4), nn.ReLU())
     return Classifier(Backbone({"stem": stem}, num_features=4), 2, 0.0)
@@ -92,21 +94,21 @@ def test_a_compiled_network_takes_as_many_clips_at_once(traced, monkeypatch):
     monkeypatch.setenv(memory_budget.VARIABLE, "1")
     expected = inference_batch_size(copy.deepcopy(traced).eval(), (3, 4, 8, 8))
 
-    compile_backbones(traced)
+    prepare_network(traced, CPU, "float32")
 
     assert inference_batch_size(traced.eval(), (3, 4, 8, 8)) == expected > 1
 
 
-def test_checkpointing_counts_a_batch_once_despite_a_graph_break(traced, tmp_path):
+def test_checkpointing_counts_a_batch_once_despite_a_graph_break(traced):
     norm = traced.backbone.stem[1]
     norm.forward = torch.compiler.disable(norm.forward)
     recompute_activations(traced)
-    compile_backbones(traced)
+    prepare_network(traced, CPU, "float32")
     task, recipe = Classification(traced, "rgb"), RecipeConfig()
     run = Run(task, build_optimizer(task.parameters(), recipe.optimizer), recipe)
     run.is_recomputed = True
     batch = {"rgb": torch.randn(2, 1, 3, 4, 8, 8), "label": torch.zeros(2, 1, dtype=torch.int64)}
 
-    take_step(run, task, [batch | {"video_id": "ab"}], torch.device("cpu"), {}, tmp_path)
+    take_step(run, task, [batch | {"video_id": "ab"}], CPU)
 
     assert norm.num_batches_tracked == 1

@@ -13,14 +13,13 @@ from pipelines.labs.events.video_network import StepClassification, VideoNetwork
 from pipelines.labs.features.video_network_inputs import INPUT_SHAPE
 from pipelines.models.device import arithmetic, check_precision
 from pipelines.models.heads import build_classifier
-from pipelines.papers.training.engine import CheckpointFolder, Run, take_step, train
+from pipelines.papers.training.engine import CheckpointFolder, Run, train
 from pipelines.papers.training.monitors import NonFiniteError
 from pipelines.papers.training.optimizer import build_optimizer
 from pipelines.papers.training.tasks import FeatureDistillation, Mars
 from pipelines.settings.clustering import KmeansConfig
 from pipelines.settings.training import (
     OptimizerConfig,
-    RecipeConfig,
     ScheduleConfig,
     VideoNetworkRecipe,
 )
@@ -178,14 +177,3 @@ def test_large_k_means_finds_the_clusters_of_a_cpu(monkeypatch):
     fit = partial(kmeans.fit_kmeans, features.astype(np.float32), 5, KmeansConfig(), 0)
 
     np.testing.assert_allclose(fit(device="cuda").centres, fit().centres, atol=1e-3)
-
-
-@pytest.mark.skipif(not hasattr(torch, "simulated_counts"), reason="the simulated GPU counts waits")
-def test_the_host_waits_once_in_a_step(tmp_path):
-    task, batch = task_and_batch("MARS")
-    run = Run(task.to(GPU), build_optimizer(task.parameters(), OptimizerConfig()), RecipeConfig())
-    before = torch.simulated_counts["waits"]
-
-    take_step(run, task, 2 * [batch | {"video_id": "ab"}], GPU, {}, tmp_path)
-
-    assert torch.simulated_counts["waits"] == before + 1

@@ -16,7 +16,7 @@ HERE = Path(__file__).parent
 
 @pytest.mark.slow
 def test_the_numerics_of_a_gpu_pass_on_the_simulated_one(tmp_path):
-    files = HERE / "test_gpu.py", HERE / "test_cuda_errors.py"
+    files = HERE / "test_gpu.py", HERE / "test_cuda_errors.py", HERE / "test_gpu_waits.py"
     options = "-q", "-p", "no:cacheprovider", "--basetemp", tmp_path
     variables = {name: value for name, value in os.environ.items() if "PYTEST" not in name}
 

@@ -5,7 +5,8 @@ Running this file installs the simulation in the process, for the GPU in SIMULAT
 `.data` keep it. docs/gpu.md lists what is not simulated.
 
 At exit, a process that has started CUDA prints its number of convolutions on the device and on the
-host, and how often the host would have waited for the device.
+host, and how often the host would have waited for the device: to read from it, or in an upload that
+is not an asynchronous copy from pinned memory.
 """
 
 import atexit
@@ -13,7 +14,9 @@ import json
 import os
 import sys
 import threading
+import time
 from collections import Counter
+from contextlib import nullcontext
 from types import SimpleNamespace
 
 import torch
@@ -25,6 +28,7 @@ REPORT = "simulated CUDA: "
 CUDA = torch.device("cuda", int(os.environ.get("LOCAL_RANK", "0")))
 CONVOLUTIONS = {"conv1d", "conv2d", "conv3d"}
 WAITS = {"item", "tolist", "__float__", "__int__", "__bool__", "__index__", "equal", "nonzero"}
+WAITS |= {"unique", "masked_select", "bincount", "allclose", "__format__"}
 # These take tensors of different devices.
 MAY_MIX = {"copy_", "_foreach_copy_", "__set__", "_has_compatible_shallow_copy_type"}
 MAY_MIX |= {"expand_as", "view_as", "reshape_as"}
@@ -51,6 +55,11 @@ def is_on_device(tensor):
     return has_data(tensor) and hasattr(tensor.untyped_storage(), "is_simulated")
 
 
+def pinned(tensor):
+    tensor.untyped_storage().is_page_locked = True
+    return tensor
+
+
 def count_devices():
     names = os.environ.get("CUDA_VISIBLE_DEVICES", "0").split(",")
     return sum(name not in ("", "-1") for name in names)
@@ -75,13 +84,16 @@ def put_on_device(value):
 
 def move(tensor, *args, copy=False, **kwargs):
     """Imitate `Tensor.to`."""
-    device, dtype, _, layout = torch._C._nn._parse_to(*args, **kwargs)
+    device, dtype, is_asynchronous, layout = torch._C._nn._parse_to(*args, **kwargs)
     if args and isinstance(args[0], Tensor) and is_on_device(args[0]):
         device = CUDA
     was_cuda = is_on_device(tensor)
     is_cuda = was_cuda if device is None else device.type == "cuda"
     if was_cuda and not is_cuda and device.type == "cpu":
         counts["waits"] += 1
+    if is_cuda and not was_cuda and has_data(tensor):
+        is_pinned = hasattr(tensor.untyped_storage(), "is_page_locked")
+        counts["blocking uploads"] += not (is_asynchronous and is_pinned)
     if is_cuda and not was_cuda and tensor.ndim >= 5 and tensor.shape[-1] > 16:
         counts[f"clips as {tensor.dtype}"] += 1
     result = tensor.to(
@@ -122,7 +134,10 @@ def check_same_device(name, args, kwargs):
 
 
 def on_host(func, name, args, kwargs):
-    kwargs.pop("pin_memory", None)
+    if name == "pin_memory":
+        return pinned(args[0].clone())
+    if kwargs.pop("pin_memory", None):
+        return pinned(func(*args, **kwargs))
     if name in CONVOLUTIONS and has_data(args[0]):
         counts["convolutions on the host"] += 1
     if name in ("linear", "matmul", "bmm"):
@@ -131,9 +146,21 @@ def on_host(func, name, args, kwargs):
     return func(*args, **kwargs)
 
 
+def count_transfers(name, args):
+    counts["waits"] += name in WAITS
+    if name == "copy_" and is_on_device(args[0]) != is_on_device(args[1]):
+        counts["blocking uploads" if is_on_device(args[0]) else "waits"] += 1
+    if name in ("__getitem__", "__setitem__") and is_on_device(args[0]):
+        for index in args[1] if isinstance(args[1], tuple) else [args[1]]:
+            if isinstance(index, Tensor) and is_on_device(index):
+                counts["waits"] += index.dtype == torch.bool
+            elif isinstance(index, list) or getattr(index, "ndim", 0):
+                counts["blocking uploads"] += 1
+
+
 def on_device(func, name, args, kwargs):
     check(name, args, kwargs)
-    counts["waits"] += name in WAITS
+    count_transfers(name, args)
     counts["convolutions"] += name in CONVOLUTIONS
     if torch.is_autocast_enabled("cpu"):
         half = torch.get_autocast_dtype("cpu")
@@ -159,6 +186,7 @@ class SimulatedCuda(TorchFunctionMode):
             if torch.device(device).type != "cuda":
                 return func(*args, **kwargs)
             check(name, (), kwargs)
+            counts["blocking uploads"] += name in ("tensor", "as_tensor")
             return put_on_device(func(*args, **kwargs | {"device": "cpu"}).clone())
         if not any(map(is_on_device, tensors([args, kwargs]))):
             return on_host(func, name, args, kwargs)
@@ -239,6 +267,25 @@ def report():
         sys.stderr.write(f"{REPORT}{json.dumps(counts)}\n")
 
 
+class Event:
+    def __init__(self, enable_timing=False):
+        self.seconds = time.monotonic()
+
+    def elapsed_time(self, end):
+        return 1000 * (end.seconds - self.seconds)
+
+
+class Stream:
+    def __init__(self, device=None):
+        start_cuda()
+
+    def wait_stream(self, stream):
+        pass
+
+    def record_event(self, event):
+        return event
+
+
 def install():
     name, mebibytes, driver, capability = os.environ["SIMULATED_GPU"].split(", ")
     major, minor = map(int, capability.split("."))
@@ -255,6 +302,8 @@ def install():
     }
     for function, answer in answers.items():
         setattr(torch.cuda, function, lambda *args, answer=answer, **kwargs: start_cuda(answer))
+    torch.cuda.Event, torch.cuda.Stream, torch.cuda.current_stream = Event, Stream, Stream
+    torch.cuda.stream, Tensor.record_stream = nullcontext, lambda tensor, stream: None
     torch.cuda.device_count = count_devices
     torch.cuda.is_available = lambda: has_driver and count_devices() > 0
     # Adam asks for the stream, wherever its weights are.

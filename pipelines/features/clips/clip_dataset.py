@@ -6,7 +6,7 @@ An item is a dict with:
 
 - ``video_id``;
 - ``rgb`` ``(R, 3, T, S, S)`` and/or ``flow`` ``(R, 2, T, S, S)``, float32; with `raw`, integers
-  that `normalise_clips` converts on the device;
+  that `pipelines.features.clips.augment` converts on the device;
 - ``edges`` ``(R, C, T, S, S)`` float32, if there is a store of motion maps;
 - ``first_frame`` and ``last_frame`` (inclusive), ``(R,)`` int64;
 - ``label`` ``(R,)`` int64, if there is a label function;
@@ -19,7 +19,6 @@ import functools
 import hashlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 import cv2
 import msgspec
@@ -27,15 +26,14 @@ import numpy as np
 import torch
 from torch.utils.data import Dataset
 
+from pipelines.features.clips.augment import Item, normalise_clips
 from pipelines.features.clips.sampling import ClipFrames, clip_frames, random_starts, uniform_starts
 from pipelines.features.clips.transforms import (
     Crop,
     Window,
     centre_crop,
     flow_clips,
-    flow_input,
     rgb_clips,
-    rgb_input,
     spread_crops,
     standardised_flow,
     training_crop,
@@ -47,7 +45,6 @@ from pipelines.settings.clips import ClipConfig
 from pipelines.settings.evaluation import ViewsConfig
 from pipelines.video.frame_store import FrameReader, FrameStore
 
-Item = dict[str, Any]
 # Clip sampler: (RNG, number of clips, clip length, video length) -> start frame of each clip.
 DrawStarts = Callable[[np.random.Generator, int, int, int], IntArray]
 # Label lookup: (video id, first frame, last frame) -> the clip's class index, or a tuple of them.
@@ -74,16 +71,6 @@ def check_stored(videos: Iterable[str], num_frames: Mapping[str, int]) -> None:
     missing = [video_id for video_id in videos if video_id not in num_frames]
     if missing:
         raise KeyError(f"{len(missing)} videos are missing from the shards, e.g. {missing[0]!r}")
-
-
-def normalise_clips(item: Mapping[str, Any], config: ClipConfig) -> Item:
-    """Return an item or batch with its raw clips converted to network input, on their device."""
-    normalised = dict(item)
-    if "rgb" in item and not item["rgb"].is_floating_point():
-        normalised["rgb"] = rgb_input(item["rgb"], config)
-    if "flow" in item and not item["flow"].is_floating_point():
-        normalised["flow"] = flow_input(item["flow"], UNITS_PER_PX * config.flow_scale_px)
-    return normalised
 
 
 class ClipReader:

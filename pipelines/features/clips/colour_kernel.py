@@ -16,8 +16,8 @@ Plane = NDArray[np.float32]
 # Flat buffer of F frames, and the offset of each channel in it, shape ``(F, 3)``.
 Frames = tuple[NDArray[Any], IntArray]
 
-# Codes of the colour operations; the first four index `pipelines.features.clips.colour.OPERATIONS`.
-BRIGHTNESS, CONTRAST, SATURATION, HUE, GREY, NOTHING = range(6)
+# The codes of `pipelines.features.clips.colour`. Numba's cache would miss a change to an import.
+BRIGHTNESS, CONTRAST, SATURATION, HUE = range(4)
 
 _FLOAT = np.float32
 _INDEX = np.uint64
@@ -51,7 +51,7 @@ def _blend_luma(red: Plane, green: Plane, blue: Plane, factor: np.float32, weigh
         blue[i] = min(max(blue[i] * factor + rest, _FLOAT(0)), _FLOAT(1))
 
 
-# "contract" enables fused multiply-add, to round like torch's `addcmul`.
+# "contract" enables fused multiply-add.
 @compiled(error_model="numpy", boundscheck=False, nogil=True, fastmath={"contract"})
 def _rotate_hue(red: Plane, green: Plane, blue: Plane, shift: np.float32) -> None:
     turn = _FLOAT(6) * shift
@@ -70,9 +70,9 @@ def _rotate_hue(red: Plane, green: Plane, blue: Plane, shift: np.float32) -> Non
 
 
 @compiled_loops
-def _load(source: NDArray[np.uint8 | np.float32], white: np.float32, plane: Plane) -> None:
+def _load(source: NDArray[Any], plane: Plane) -> None:
     for i in range(_INDEX(plane.size)):
-        plane[i] = _FLOAT(source[i]) / white
+        plane[i] = _FLOAT(source[i]) / _FLOAT(255)
 
 
 @compiled_loops
@@ -88,47 +88,34 @@ def _channels(frames: Frames, number: int, size: int) -> tuple[Plane, Plane, Pla
 
 
 @compiled_loops
-def _apply_steps(
-    planes: tuple[Plane, Plane, Plane],
-    steps: IntArray,
-    amounts: Plane,
-    weights: Plane,
-) -> None:
+def _apply_steps(planes: tuple[Plane, Plane, Plane], steps: Plane, weights: Plane) -> None:
     red, green, blue = planes
-    for step in steps:
-        if step in (BRIGHTNESS, CONTRAST):
+    for number in range(len(steps)):
+        code, amount = int(steps[number, 0]), steps[number, 1]
+        if code in (BRIGHTNESS, CONTRAST):
             rest = _FLOAT(0)
-            if step == CONTRAST:
-                rest = (_FLOAT(1) - amounts[step]) * _mean_luma(red, green, blue, weights)
+            if code == CONTRAST:
+                rest = (_FLOAT(1) - amount) * _mean_luma(red, green, blue, weights)
             for plane in planes:
-                _blend(plane, amounts[step], rest)
-        elif step in (SATURATION, GREY):
-            factor = amounts[step] if step == SATURATION else _FLOAT(0)
-            _blend_luma(red, green, blue, factor, weights)
-        elif step == HUE:
-            _rotate_hue(red, green, blue, amounts[step])
+                _blend(plane, amount, rest)
+        elif code == SATURATION:
+            _blend_luma(red, green, blue, amount, weights)
+        elif code == HUE:
+            _rotate_hue(red, green, blue, amount)
 
 
 @compiled_loops
 def recolour(
-    source: Frames,
-    white: np.float32,
-    target: Frames,
-    size: int,
-    steps: IntArray,
-    amounts: Plane,
-    weights: Plane,
-    mean_std: Plane,
+    source: Frames, target: Frames, size: int, steps: Plane, weights: Plane, mean_std: Plane
 ) -> None:
-    """Scale frames of `size` pixels from 0..`white` to 0..1, apply `steps`, and normalise.
+    """Scale uint8 frames of `size` pixels to 0..1, apply `steps` ``(F, K, 2)``, and normalise.
 
-    `steps` ``(F, K)`` holds K operations per frame, `amounts` ``(F, 4)`` the jitter parameters,
-    `weights` ``(3,)`` the luma coefficients, and `mean_std` ``(2, 3)`` each channel's statistics.
+    `weights` ``(3,)`` are the luma coefficients, and `mean_std` ``(2, 3)`` the normalisation.
     """
     for f in range(len(steps)):
         planes = _channels(target, f, size)
         for values, plane in zip(_channels(source, f, size), planes):  # noqa: B905
-            _load(values, white, plane)
-        _apply_steps(planes, steps[f], amounts[f], weights)
+            _load(values, plane)
+        _apply_steps(planes, steps[f], weights)
         for channel in range(3):
             _normalise(planes[channel], mean_std[0, channel], mean_std[1, channel])

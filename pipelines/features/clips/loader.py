@@ -21,7 +21,8 @@ from numpy.typing import NDArray
 from torch import Generator, Tensor
 from torch.utils.data import DataLoader, Dataset, default_collate, default_convert
 
-from pipelines.features.clips.clip_dataset import Item, SampleKey
+from pipelines.features.clips.augment import Item
+from pipelines.features.clips.clip_dataset import SampleKey
 from pipelines.io.errors import MachineError
 from pipelines.io.system import allow_open_files, count_open_files
 from pipelines.settings.loading import NUM_BUFFERS, NUM_PREFETCHED, samples_per_part, usable_workers

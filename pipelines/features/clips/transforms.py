@@ -8,7 +8,6 @@
 - Frame sizes are (height, width) in px. A crop that does not fit raises ValueError.
 """
 
-import functools
 import math
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
@@ -21,6 +20,7 @@ from torch import Tensor, nn
 from torch.nn import functional
 
 from pipelines.io.arrays import FloatArray
+from pipelines.models.device import constant
 from pipelines.settings.clips import ClipConfig
 from pipelines.video.frame_store import CroppableFrame
 
@@ -205,14 +205,10 @@ def _flip(values: NDArray[Any]) -> None:
 
 def rgb_input(raw: Tensor, config: ClipConfig) -> Tensor:
     """Normalise raw clips ``(..., 3, T, H, W)`` to ``(value / 255 - mean) / std`` per channel."""
-    scale, offset = _rgb_constants(tuple(config.rgb_mean), tuple(config.rgb_std), raw.device)
-    return raw.float().mul_(scale).sub_(offset)
-
-
-@functools.cache  # Copying the constants to a GPU in every step would force a synchronisation.
-def _rgb_constants(mean: Sequence[float], std: Sequence[float], device: torch.device) -> Tensor:
-    means, deviations = torch.tensor([mean, std], dtype=torch.float64)[:, :, None, None, None]
-    return torch.stack([1 / (255 * deviations), means / deviations]).float().to(device)
+    scales = tuple(1 / (255 * std) for std in config.rgb_std)
+    offsets = tuple(mean / std for mean, std in zip(config.rgb_mean, config.rgb_std, strict=True))
+    scale, offset = constant((scales, offsets), raw.device)[:, :, None, None, None]
+    return raw.to(torch.float32, memory_format=torch.contiguous_format).mul_(scale).sub_(offset)
 
 
 def flow_clips(clips: Iterable[NDArray[Any]], crops: Sequence[Crop | Window]) -> NDArray[Any]:

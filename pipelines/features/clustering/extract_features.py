@@ -1,24 +1,23 @@
 """Command: extract features of densely sampled clips for one shard (MotionFit, section 3.2).
 
-A clip's feature is the global average pool of the teacher's last stage. Batches never mix videos,
-so a video's features do not depend on the rest of the shard.
+A clip's feature is the global average pool of the teacher's last stage. A video's features do not
+depend on the rest of the shard.
 """
 
+import functools
 import itertools
 import os
 from collections.abc import Iterable
-from operator import itemgetter
 from pathlib import Path
 
 import numpy as np
 import torch
+from torch import Tensor
 from torch.utils.data import Dataset
 
-from pipelines.features.clips.clip_dataset import (
-    ClipReader,
-    Item,
-    normalise_clips,
-)
+from pipelines.features.clips.augment import Item, normalise_clips, staged
+from pipelines.features.clips.clip_dataset import ClipReader
+from pipelines.features.clips.inference import clip_outputs
 from pipelines.features.clips.loader import load_items, num_workers
 from pipelines.features.clips.sampling import dense_starts
 from pipelines.features.flow.extract_flow import FlowStore
@@ -26,15 +25,19 @@ from pipelines.io.arrays import IntArray
 from pipelines.io.command import Arguments, Output, run
 from pipelines.io.errors import ConfigError
 from pipelines.io.features_store import VideoFeatures, write_features
+from pipelines.io.file_identity import file_digest
 from pipelines.io.progress import counted
 from pipelines.models.device import device
-from pipelines.models.heads import Classifier
-from pipelines.models.memory import forward_in_parts
+from pipelines.models.preparation import prepare_network
+from pipelines.models.stages import Backbone
 from pipelines.models.weights import load_classifier
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.clustering import SamplingConfig
+from pipelines.settings.training import Precision
 from pipelines.settings.values import Modality
 from pipelines.video.frame_store import FrameStore
+
+FRAMES = "first_frame", "last_frame"
 
 
 class ExtractFeatures(Arguments):
@@ -48,25 +51,30 @@ class ExtractFeatures(Arguments):
 
 def main(args: ExtractFeatures) -> None:
     torch.set_num_threads(int(os.environ.get("OMP_NUM_THREADS", "1")))
-    model, meta = load_classifier(args.model, "train_teacher")
-    if meta.modality != args.modality:
-        raise ConfigError(
-            f"{args.model} was trained on {meta.modality}, but --modality is {args.modality}; "
-            "use a model of that modality"
-        )
+    backbone, precision = _teacher(args.model, file_digest(args.model), args.modality)
     frames = FrameStore([args.shard]) if args.modality == "rgb" else None
     flow = None if frames else FlowStore([args.shard])
     reader = ClipReader(frames, flow, args.clips, label=None)
-    model.eval().to(device())
-    batches = load_items(
+    raw = load_items(
         DenseClips(reader, args.features), num_workers(), pin_memory=device().type == "cuda"
     )
-    by_video = itertools.groupby(batches, itemgetter("video_id"))
-    videos = (
-        _video(video_id, video_batches, model, args)
-        for video_id, video_batches in counted(by_video, len(reader.video_ids), "extract features")
-    )
-    write_features(args.out, videos, model.backbone.num_features, args.stamp())
+    items = staged(raw, functools.partial(normalise_clips, config=args.clips))
+    outputs = clip_outputs(backbone, items, precision, args.modality)
+    by_video = itertools.groupby(outputs, lambda output: output[0]["video_id"])
+    videos = itertools.starmap(_video, counted(by_video, len(reader.video_ids), "extract features"))
+    write_features(args.out, videos, backbone.num_features, args.stamp())
+
+
+@functools.lru_cache(maxsize=1)  # On a GPU, one process extracts many shards.
+def _teacher(path: Path, digest: str, modality: Modality) -> tuple[Backbone, Precision]:
+    model, meta = load_classifier(path, "train_teacher")
+    if meta.modality != modality:
+        raise ConfigError(
+            f"{path} was trained on {meta.modality}, but --modality is {modality}; "
+            "use a model of that modality"
+        )
+    is_brief = device().type != "cuda"  # A job on the CPU takes one shard.
+    return model.backbone, prepare_network(model, device(), model.training_precision, is_brief)
 
 
 class DenseClips(Dataset[Item]):
@@ -86,22 +94,15 @@ class DenseClips(Dataset[Item]):
     def __getitem__(self, index: int) -> Item:
         video_id, starts = self._batches[index]
         crops = [self._reader.centre(video_id)] * len(starts)
-        return self._reader.read(video_id, starts, crops, raw=True)
+        item = self._reader.read(video_id, starts, crops, raw=True)
+        # As lists, the frame indices stay on the host.
+        return item | {name: item[name].tolist() for name in FRAMES}
 
 
-@torch.inference_mode()
-def _video(
-    video_id: str, batches: Iterable[Item], model: Classifier, args: ExtractFeatures
-) -> VideoFeatures:
-    features, first_frame, last_frame = [], [], []
-    for batch in batches:
-        raw: Item = {args.modality: batch[args.modality].to(device())}
-        clips = normalise_clips(raw, args.clips)[args.modality]
-        features.append(forward_in_parts(model.backbone, clips).float())
-        first_frame.append(batch["first_frame"].numpy())
-        last_frame.append(batch["last_frame"].numpy())
-    frames = np.concatenate(first_frame), np.concatenate(last_frame)
-    return VideoFeatures(video_id, *frames, torch.cat(features).cpu().numpy())
+def _video(video_id: str, outputs: Iterable[tuple[Item, Tensor]]) -> VideoFeatures:
+    items, features = zip(*outputs, strict=True)
+    first_frame, last_frame = (np.concatenate([item[name] for item in items]) for name in FRAMES)
+    return VideoFeatures(video_id, first_frame, last_frame, torch.cat(features).numpy())
 
 
 if __name__ == "__main__":

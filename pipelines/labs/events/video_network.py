@@ -14,6 +14,7 @@ from torch import Tensor, nn
 
 from pipelines.labs.events.video_scorer import CONTEXT_STEPS
 from pipelines.labs.features.video_network_inputs import INPUT_SHAPE
+from pipelines.models.device import constant
 from pipelines.papers.training.tasks import Batch, Task
 
 NUM_CHANNELS = 64
@@ -106,10 +107,11 @@ class StepClassification(Task):
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         targets = batch["targets"]
+        tiers = [constant(tuple(tier), targets.device) for tier in self.model.tiers]
         final, auxiliary = (
             sum(
                 partial_cross_entropy(logits, targets[..., tier]).sum()
-                for logits, tier in zip(by_tier, self.model.tiers, strict=True)
+                for logits, tier in zip(by_tier, tiers, strict=True)
             )
             for by_tier in self.model.logits(batch["inputs"])
         )

@@ -17,6 +17,7 @@ from torch.nn import functional
 from pipelines.io.command import run
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.models.backbones import Backbone
+from pipelines.models.device import constant
 from pipelines.models.heads import Classifier
 from pipelines.papers.action_boxes.key_frames import KeyFrame, KeyFrameDataset
 from pipelines.papers.training import clip_sources
@@ -83,7 +84,7 @@ def box_logits(
 
     planes = model.backbone.forward_map(clips).mean(dim=2).float()
     height, width = map(_side_in_cells, clips.shape[3:], planes.shape[2:], strict=True)
-    scale = torch.tensor([width, height, width, height], device=planes.device)
+    scale = constant((width, height, width, height), planes.device)
     rois = torch.cat([clip_of_box[:, None].to(planes), boxes.to(planes) * scale], dim=1)
     # `aligned` samples at cell centres, as in SlowFast (ROIAlign v2).
     cells: torch.Tensor = roi_align(planes, rois, ROI_SIZE, aligned=True)
@@ -113,29 +114,29 @@ class AnnotatedFrames:
 class ActionDetection(Task):
     """Multi-label binary cross-entropy, averaged over classes and all boxes, as in SlowFast."""
 
+    scores_single_videos = True  # Whole frames differ in size.
+
     def __init__(self, model: Classifier) -> None:
         super().__init__()
         self.model = model
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         """Return the loss of a batch from `pipelines.papers.action_boxes.key_frames`."""
-        return {"loss": self._losses(batch).mean()}
+        losses, is_box = self._losses(batch), batch["is_box"].flatten()
+        return {"loss": (losses * is_box).sum() / is_box.sum().clamp(min=1)}
 
     def score(self, batch: Batch) -> Tensor:
         """Return the negative loss of each box."""
-        return -self._losses(batch).mean(dim=1)
+        return -self._losses(batch)[batch["is_box"].flatten()]
 
     def _losses(self, batch: Batch) -> Tensor:
-        """Return the losses (boxes, K), or zeros with zero gradient if the batch has no box."""
-        clip, box = batch["is_box"].nonzero(as_tuple=True)
-        is_empty = not len(clip)
-        if is_empty:
-            clip = box = torch.zeros(1, dtype=torch.int64, device=batch["rgb"].device)
-        logits = box_logits(self.model, batch["rgb"], batch["boxes"][clip, box], clip).float()
-        losses = functional.binary_cross_entropy_with_logits(
-            logits, batch["actions"][clip, box], reduction="none"
-        )
-        return losses * 0 if is_empty else losses
+        """Return each box's loss, also for the padding: dropping that would wait for a GPU."""
+        boxes = batch["boxes"].flatten(0, 1)
+        clip = torch.arange(len(boxes), device=boxes.device) // batch["boxes"].shape[1]
+        logits = box_logits(self.model, batch["rgb"], boxes, clip).float()
+        actions = batch["actions"].flatten(0, 1)
+        losses = functional.binary_cross_entropy_with_logits(logits, actions, reduction="none")
+        return losses.mean(dim=1)
 
 
 def annotated_frames(

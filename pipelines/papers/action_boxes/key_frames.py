@@ -17,7 +17,8 @@ import torch
 from numpy.typing import NDArray
 from torch.utils.data import Dataset
 
-from pipelines.features.clips.clip_dataset import Item, SampleKey, check_stored
+from pipelines.features.clips.augment import Item
+from pipelines.features.clips.clip_dataset import SampleKey, check_stored
 from pipelines.features.clips.sampling import COUNTED_FPS
 from pipelines.features.clips.transforms import Crop, Window, rgb_clips, training_crop
 from pipelines.io.arrays import DoubleArray, IntArray

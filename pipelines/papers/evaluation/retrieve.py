@@ -17,12 +17,12 @@ from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
-import torch
 from numpy.typing import NDArray
 from torch import Tensor
 from torch.nn import functional
 
 from pipelines.features.clips.clip_dataset import ViewDataset
+from pipelines.features.clips.inference import clip_outputs
 from pipelines.features.evaluation.metrics import recall_percent
 from pipelines.io.arrays import FloatArray, IntArray, gathered
 from pipelines.io.command import log, run
@@ -30,8 +30,8 @@ from pipelines.io.errors import ConfigError
 from pipelines.io.progress import counted
 from pipelines.io.scores import score_text
 from pipelines.models.backbones import NUM_CHANNELS, Backbone
-from pipelines.models.heads import Classifier, build_classifier
-from pipelines.models.memory import forward_in_parts
+from pipelines.models.heads import build_classifier
+from pipelines.models.preparation import prepare_network
 from pipelines.models.weights import load_classifier
 from pipelines.papers.evaluation.prediction_store import Retrieved, write_retrieved
 from pipelines.papers.training.clip_sources import (
@@ -43,6 +43,7 @@ from pipelines.papers.training.clip_sources import (
 from pipelines.papers.training.finetune import PRETRAINING_RULES
 from pipelines.papers.training.trainer import prepare
 from pipelines.settings.evaluation import Distance, RetrievalConfig
+from pipelines.settings.training import Precision
 from pipelines.video.datasets.labelled_videos import (
     LabelledVideos,
     read_labelled_videos,
@@ -84,8 +85,8 @@ def main(args: Retrieve) -> None:
         model, _ = load_classifier(args.init_from, PRETRAINING_RULES)
     else:  # The same initialisation as for fine-tuning.
         model = build_classifier(args.backbone, NUM_CHANNELS["rgb"], 0, 0.0, args.seed)
-    model.to(device).eval()
-    features = partial(_features, model, source, args)
+    precision = prepare_network(model.eval(), device, model.training_precision, is_brief=True)
+    features = partial(_features, model.backbone, precision, source, args)
     queries, query_items = _concatenate(features(test_ids, "queries"), len(test_ids))
     gallery_items: list[Item] = []
 
@@ -106,9 +107,9 @@ def main(args: Retrieve) -> None:
     write_retrieved(args.out, batch, args.stamp())
 
 
-@torch.inference_mode()
 def _features(
-    model: Classifier,
+    backbone: Backbone,
+    precision: Precision,
     source: ClipSource,
     args: Retrieve,
     video_ids: Sequence[str],
@@ -117,17 +118,17 @@ def _features(
     """Yield each video's retrieval items (the video or its N clips) and their features (N, D)."""
     config = args.retrieval
     dataset = ViewDataset(video_ids, source.frames, None, args.clips, config.num_clips, raw=True)
-    for item in counted(loaded_items(dataset, args.clips), len(video_ids), description):
-        if config.pooling == "gap":
-            vectors = forward_in_parts(model.backbone, item["rgb"]).float()
-        else:
-            check_map(model.backbone, config.pooling)
-            maps = forward_in_parts(model.backbone, item["rgb"], model.backbone.forward_map)
-            vectors = pool_map(maps, config.pooling).float()
-        if config.unit == "video":
-            vectors = vectors.mean(dim=0, keepdim=True)
+
+    def pooled_map(clips: Tensor) -> Tensor:
+        check_map(backbone, config.pooling)
+        return pool_map(backbone.forward_map(clips), config.pooling)
+
+    forward = None if config.pooling == "gap" else pooled_map
+    videos = counted(loaded_items(dataset, args.clips), len(video_ids), description)
+    for item, clip_vectors in clip_outputs(backbone, videos, precision, forward=forward):
+        vectors = clip_vectors.mean(dim=0, keepdim=True) if config.unit == "video" else clip_vectors
         items = [Item(item["video_id"], clip) for clip in range(len(vectors))]
-        yield items, vectors.cpu().numpy()
+        yield items, vectors.numpy()
 
 
 def _concatenate(

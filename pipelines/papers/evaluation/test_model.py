@@ -7,11 +7,13 @@ crop. See `pipelines.features.clips.clip_dataset` for the other papers' test pro
 from pathlib import Path
 
 from pipelines.features.clips.clip_dataset import ViewDataset
+from pipelines.features.clips.inference import clip_outputs
 from pipelines.io.command import log, run
 from pipelines.io.file_identity import file_digest
 from pipelines.io.progress import counted
 from pipelines.io.scores import score_text
-from pipelines.models.heads import score_video
+from pipelines.models.heads import score_features
+from pipelines.models.preparation import prepare_network
 from pipelines.models.weights import load_classifier
 from pipelines.papers.evaluation.prediction_store import (
     PredictionRow,
@@ -47,13 +49,14 @@ def main(args: TestModel) -> None:
     )
     video_ids = scored_videos(videos, args.role, args.manifest, args.split)
     model, meta = load_classifier(args.model, "finetune")
-    model.to(device)
+    precision = prepare_network(model.backbone, device, model.training_precision, is_brief=True)
     views = ViewDataset(
         video_ids, source.frames, source.flow, args.clips, views=args.test, seed=args.seed, raw=True
     )
     predictions = []
-    for item in counted(loaded_items(views, args.clips), len(video_ids), "test"):
-        scores = score_video(model, item[meta.modality], args.test.average).probabilities
+    items = counted(loaded_items(views, args.clips), len(video_ids), "test")
+    for item, features in clip_outputs(model.backbone, items, precision, meta.modality):
+        scores = score_features(model, features, args.test.average).probabilities
         label = videos.classes[videos.label[item["video_id"]]]
         predicted = meta.classes[int(scores.argmax())]
         predictions.append(PredictionRow(item["video_id"], label, predicted, scores.tolist()))

@@ -12,6 +12,7 @@ import msgspec
 import torch
 from torch import Tensor, nn
 
+from pipelines.features.clips.augment import on_device
 from pipelines.features.flow.edge_store import MAP_KINDS
 from pipelines.io import code_loading
 from pipelines.io.code_files import Code
@@ -29,7 +30,6 @@ from pipelines.papers.evaluation.retrieve import check_map, pool_map
 from pipelines.papers.pretraining.import_weights import load_file
 from pipelines.papers.pretraining.pretrain_own import OwnTask
 from pipelines.papers.training import distributed
-from pipelines.papers.training.engine import on_device
 from pipelines.papers.training.fitting import Fit, choose_fit
 from pipelines.papers.training.monitors import weight_change
 from pipelines.papers.training.tasks import (

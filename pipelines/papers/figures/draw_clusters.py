@@ -8,12 +8,12 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import numpy as np
-import torch
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from numpy.typing import NDArray
 
 from pipelines.features.clips.clip_dataset import ViewDataset
+from pipelines.features.clips.inference import clip_outputs
 from pipelines.features.clustering.kmeans import grouped, members
 from pipelines.features.clustering.tsne import tsne
 from pipelines.io.arrays import FloatArray, IntArray
@@ -153,16 +153,14 @@ def main(args: DrawClusters) -> None:
     log.info("%s: %d videos, sizes %s", args.png, len(video_ids), np.bincount(clusters).tolist())
 
 
-@torch.inference_mode()
 def video_features(
     model: Classifier, video_ids: Sequence[str], frames: FrameStore, config: ClipConfig
 ) -> NDArray[np.float32]:
     """Return the mean feature over NUM_CLIPS evenly spaced clips of each video, (V, D)."""
-    device = next(model.parameters()).device
     views = ViewDataset(video_ids, frames, None, config, num_clips=NUM_CLIPS, raw=True)
     items = counted(loaded_items(views, config), len(video_ids), "features")
-    vectors = [model.features(item["rgb"].to(device)).float().mean(dim=0) for item in items]
-    return torch.stack(vectors).cpu().numpy()
+    outputs = clip_outputs(model.backbone, items)
+    return np.stack([features.mean(dim=0).numpy() for _, features in outputs])
 
 
 if __name__ == "__main__":

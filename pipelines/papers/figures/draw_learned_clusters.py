@@ -17,6 +17,7 @@ from pipelines.features.clustering.cluster_vectors import read_assignments
 from pipelines.features.trajectories.encode_fisher import read_all_vectors
 from pipelines.io.arrays import IntArray
 from pipelines.io.command import Files, log, run
+from pipelines.models.preparation import prepare_network
 from pipelines.models.weights import load_classifier
 from pipelines.papers.figures import plotting
 from pipelines.papers.figures.clip_ends import clip_ends
@@ -81,7 +82,8 @@ def learned_clusters(
         video_ids, indices = _videos_in(stored.video_ids, video_ids)
         vectors = stored.vectors[indices]
     model, _ = load_classifier(args.model, "pretrain")
-    outputs = centre_features(model.to(device), video_ids, frames, args.clips)
+    precision = prepare_network(model, device, model.training_precision, is_brief=True)
+    outputs = centre_features(model, video_ids, frames, args.clips, precision)
     rows = np.concatenate([functional.normalize(outputs, dim=1).numpy(), vectors], axis=1)
     kmeans = replace(args.options.kmeans, num_clusterings=1)
     kmeans_device = str(device) if device.type == "cuda" else "cpu"

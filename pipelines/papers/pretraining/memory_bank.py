@@ -14,13 +14,13 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
-from pipelines.features.clips.colour import ClipColours
+from pipelines.features.clips.augment import Item
 from pipelines.io.errors import ConfigError
 from pipelines.models.heads import Classifier
 from pipelines.papers.pretraining.method import Context, build_model, part_seed
 from pipelines.papers.training.clip_sources import centre_features, training_batches
 from pipelines.papers.training.distributed import gather_rows
-from pipelines.papers.training.tasks import Batch, Task, clip_streams, evaluating
+from pipelines.papers.training.tasks import Batch, Task, evaluating
 from pipelines.papers.training.trainer import Training
 from pipelines.settings.pretraining import BankOptions
 
@@ -66,14 +66,14 @@ class MemoryBank(nn.Module):
         `index` (B,) and the unit `embeddings` (B, D) cover all processes. Several clips of one
         video are averaged. A row whose update has a norm near zero is left unchanged.
         """
-        unique_index = torch.as_tensor(torch.unique(index))
+        is_same_video = (index[:, None] == index[None]).to(self.rows)
         # A matrix product is deterministic on every device, unlike a scatter-add.
-        membership = (unique_index[:, None] == index[None]).to(self.rows)
-        mean = membership @ embeddings.to(self.rows) / membership.sum(dim=1, keepdim=True)
-        old = self.rows[unique_index]
+        mean = is_same_video @ embeddings.to(self.rows) / is_same_video.sum(dim=1, keepdim=True)
+        # All clips of a video must write the very same row, whatever the product's rounding.
+        mean, old = mean[is_same_video.argmax(dim=1)], self.rows[index]
         updated = self.momentum * old + (1 - self.momentum) * mean
         length = updated.norm(dim=1, keepdim=True)
-        self.rows[unique_index] = torch.where(length > 1e-6, updated / length.clamp(min=1e-6), old)
+        self.rows[index] = torch.where(length > 1e-6, updated / length.clamp(min=1e-6), old)
 
 
 class BankTask(Task):
@@ -88,12 +88,11 @@ class BankTask(Task):
         options: BankOptions,
         model: Classifier,
         bank: MemoryBank,
-        colours: ClipColours | None = None,
         embed_videos: EmbedVideos | None = None,
     ) -> None:
         super().__init__()
         self.options, self.model, self.bank = options, model, bank
-        self._colours, self._embed_videos = colours, embed_videos
+        self._embed_videos = embed_videos
         # (index, embeddings) of the batches since the last bank update.
         self._pending: list[tuple[Tensor, Tensor]] = []
 
@@ -108,19 +107,15 @@ class BankTask(Task):
         self._pending.clear()
         self.bank.update(gather_rows(index), gather_rows(embeddings))
 
-    def embed(self, batch: Batch) -> tuple[Tensor, Tensor, Tensor]:
-        """Return a batch's unit embeddings (B * R, D), bank indices (B * R,) and seeds (B * R,).
+    def embed(self, batch: Batch) -> tuple[Tensor, Tensor]:
+        """Return a batch's unit embeddings (B * R, D) and their bank indices (B * R,).
 
-        The embeddings are also stored for `after_step`.
+        Both are also stored for `after_step`.
         """
-        clips = batch["rgb"]
-        index, seeds = clip_streams(batch, clips.shape[1])
-        inputs = clips.flatten(0, 1)
-        if self._colours is not None:
-            inputs = self._colours(inputs, torch.stack([seeds, index], dim=1).tolist())
-        embeddings = functional.normalize(self.model(inputs), dim=1)
+        index = batch["index"][:, None].expand(batch["rgb"].shape[:2]).flatten()
+        embeddings = functional.normalize(self.model(batch["rgb"].flatten(0, 1)), dim=1)
         self._pending.append((index, embeddings.detach()))
-        return embeddings, index, seeds
+        return embeddings, index
 
     def health(self, embeddings: Tensor, index: Tensor) -> dict[str, Tensor]:
         """Return two statistics that reveal a collapse of the embeddings.
@@ -147,22 +142,20 @@ def all_videos(context: Context) -> list[str]:
 
 def bank_parts(
     context: Context, options: BankOptions, videos: Sequence[str]
-) -> tuple[Classifier, MemoryBank, ClipColours | None, EmbedVideos | None]:
-    """Build the model, bank, colour jitter and bank initialiser of a `BankTask`."""
+) -> tuple[Classifier, MemoryBank, EmbedVideos | None]:
+    """Build the model, bank and bank initialiser of a `BankTask`."""
     bank = MemoryBank(videos, options.embedding_dim, options.bank_momentum, context.seed)
-    colours, clips = None, context.clips
-    if options.colour is not None:
-        colours = ClipColours(options.colour, clips.rgb_mean, clips.rgb_std)
     model = embedding_model(context, options.embedding_dim)
-    return model, bank, colours, embed_videos(context, videos)
+    return model, bank, embed_videos(context, videos)
 
 
-def bank_training(context: Context, task: BankTask) -> Training:
-    """Set up training on random clips of the videos in the memory bank."""
+def bank_training(
+    context: Context, task: BankTask, entries: Callable[[Item], Item] | None = None
+) -> Training:
+    """Set up training on random clips of the memory bank's videos; see `WithEntries`."""
     videos = task.bank.video_ids
-    batches = training_batches(
-        context.source, videos, context.clips, None, context.recipe, context.seed
-    )
+    sampling = context.source, videos, context.clips, None, context.recipe, context.seed
+    batches = training_batches(*sampling, entries=entries, colour=task.options.colour)
     return Training(task, context.clips, len(videos), batches, validate=None)
 
 
@@ -189,8 +182,8 @@ def embed_videos(context: Context, videos: Sequence[str]) -> EmbedVideos | None:
         return None
 
     def embed(model: Classifier) -> Tensor:
-        frames, clips = context.source.frames, context.clips
+        clips = context.source.frames, context.clips, context.recipe.precision
         with evaluating(model):
-            return functional.normalize(centre_features(model, videos, frames, clips), dim=1)
+            return functional.normalize(centre_features(model, videos, *clips), dim=1)
 
     return embed

@@ -16,7 +16,8 @@ from msgspec.structs import replace
 from torch import Tensor
 from torch.utils.data import Dataset
 
-from pipelines.features.clips.clip_dataset import ClipDataset, Item, ViewDataset
+from pipelines.features.clips.augment import Item
+from pipelines.features.clips.clip_dataset import ClipDataset, ViewDataset
 from pipelines.features.flow.edge_store import EdgeStore
 from pipelines.io.command import Files
 from pipelines.io.errors import ConfigError, DatasetError
@@ -84,7 +85,7 @@ def knn_monitor(args: PretrainArguments) -> Mapping[str, Measure]:
         clips, num_clips = args.recipe.clips, VALIDATION_CLIPS
         views = ViewDataset(local_ids, source.frames, None, clips, num_clips, raw=True)
         rows = [
-            task.model.features(item["rgb"].to(device())).float().mean(dim=0)
+            task.model.features(item["rgb"]).float().mean(dim=0)
             for item in clip_sources.loaded_items(views, clips, is_validation=True)
         ]
         vectors = torch.stack(rows) if rows else torch.zeros(0, task.model.backbone.num_features)

@@ -22,7 +22,8 @@ import torch
 from numpy.typing import NDArray
 from torch.utils.data import Dataset
 
-from pipelines.features.clips.clip_dataset import ClipReader, Item, SampleKey
+from pipelines.features.clips.augment import Item
+from pipelines.features.clips.clip_dataset import ClipReader, SampleKey
 from pipelines.features.clips.sampling import ClipFrames, clip_frames, last_start, random_starts
 from pipelines.features.clips.transforms import Crop, Frames, Window, random_crop, random_window
 from pipelines.features.flow.edge_store import MAP_KINDS, CodeArray, EdgeStore

@@ -10,7 +10,7 @@ Learning", section 3.1.
 """
 
 import math
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from typing import NamedTuple
 
 import torch
@@ -18,10 +18,9 @@ from torch import Tensor, nn
 from torch.nn import functional
 
 from pipelines.models.backbones import Backbone
+from pipelines.models.grouped_norm import group_batch_norm
 from pipelines.settings.pretraining import NegativesName, TermName
 
-# Concatenates a tensor from all processes, in rank order.
-Gather = Callable[[Tensor], Tensor]
 EMPTY = -1
 
 
@@ -41,6 +40,7 @@ class Embedder(nn.Module):
         """
         super().__init__()
         self.backbone, self.embedding_dim = backbone, embedding_dim
+        self._clips_per_call: int | None = None
         width = backbone.num_features
         with torch.random.fork_rng(devices=[]):
             self.projection = nn.Sequential(
@@ -52,14 +52,25 @@ class Embedder(nn.Module):
                 nn.init.kaiming_normal_(layer.weight, nonlinearity="relu", generator=generator)
                 nn.init.zeros_(layer.bias)
 
+    def normalise_in_groups(self, group_size: int) -> None:
+        """Give each `group_size` consecutive clips their own batch norm statistics in training.
+
+        Shared statistics leak which key belongs to a query. MoCo's shuffling BN (section 3.3)
+        prevents this by normalising per GPU and shuffling the keys first. Here groups are
+        independent of processes: G groups give the same embeddings on one process as on two.
+        """
+        if not group_batch_norm(self.backbone, group_size):
+            self._clips_per_call = group_size
+
     def forward(self, clips: Tensor) -> Tensor:
         """Return float32 unit embeddings, (N, C, T, H, W) -> (N, D)."""
-        projected: Tensor = self.projection(self.backbone(clips))
+        parts = torch.split(clips, self._clips_per_call or len(clips))
+        projected: Tensor = self.projection(torch.cat([self.backbone(part) for part in parts]))
         return functional.normalize(projected.float(), dim=1)
 
 
 @torch.no_grad()
-def follow(slow: nn.Module, online: nn.Module, momentum: float) -> None:
+def update_momentum(slow: nn.Module, online: nn.Module, momentum: float) -> None:
     """Update the momentum encoder: ``slow <- momentum * slow + (1 - momentum) * online``.
 
     Buffers (batch norm's running statistics) are copied.
@@ -107,33 +118,6 @@ class MemoryQueue(nn.Module):
         self.rows.index_copy_(0, positions[newest], unit)
         self.video_index.index_copy_(0, positions[newest], video_index[newest].to(torch.int64))
         self.next_row.copy_((self.next_row + num_new) % num_rows)
-
-
-def forward_in_groups(network: nn.Module, clips: Tensor, num_groups: int) -> Tensor:
-    """Run a network on equal, consecutive groups of a batch, with separate batch norm statistics.
-
-    Shared statistics leak which key belongs to a query. MoCo's shuffling BN (section 3.3) prevents
-    this by normalising per GPU and shuffling the keys first. Here groups are independent of
-    processes: G groups give the same embeddings on one process as on two. MoDist does not state its
-    choice; one group means ordinary batch norm.
-    """
-    if num_groups == 1:
-        return network(clips)
-    return torch.cat([network(group) for group in clips.chunk(num_groups)])
-
-
-def forward_shuffled(
-    network: nn.Module, clips: Tensor, num_groups: int, order: Tensor, local: slice, gather: Gather
-) -> Tensor:
-    """Run `forward_in_groups` on clips shuffled across all processes, then unshuffle.
-
-    `order` is a permutation of all clips, identical on all processes. `local` is this process's
-    slice, whose rows are returned.
-    """
-    shuffled = gather(forward_in_groups(network, gather(clips)[order[local]], num_groups))
-    restored = torch.empty_like(shuffled)
-    restored[order] = shuffled
-    return restored[local]
 
 
 # InfoNCE with masked negatives, and MoDist's loss of four such terms (Equations 1 to 3).

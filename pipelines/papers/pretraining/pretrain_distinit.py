@@ -10,7 +10,7 @@ import torch
 from torch import Tensor
 from torch.nn.functional import linear
 
-from pipelines.features.clips.clip_dataset import Item
+from pipelines.features.clips.augment import Item
 from pipelines.io.command import run
 from pipelines.papers.pretraining import method
 from pipelines.papers.pretraining.encode_frames import ImageTeacher

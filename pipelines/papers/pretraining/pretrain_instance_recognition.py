@@ -4,12 +4,15 @@ Follows Wu et al., "Unsupervised Feature Learning via Non-Parametric Instance Di
 2018. Shapes: B clips per step, K negatives, D embedding dimensions, N videos.
 """
 
+from functools import partial
+
 import numpy as np
 import torch
 from msgspec.structs import replace
 from torch import Tensor
 from torch.nn import functional
 
+from pipelines.features.clips.augment import Item, clip_generators
 from pipelines.io.command import run
 from pipelines.papers.pretraining.memory_bank import BankTask, all_videos, bank_parts, bank_training
 from pipelines.papers.pretraining.method import Context, PretrainArguments, at_most, pretrain
@@ -65,23 +68,19 @@ def nce_loss(
     return -(data + rejected.sum(dim=1)).mean()
 
 
-def draw_negatives(
-    form: str, seeds: torch.Tensor, index: torch.Tensor, num_videos: int, num_negatives: int
-) -> torch.Tensor:
-    """Sample memory bank indices (B, K) of negatives: distinct videos other than the clip's own.
+def draw_negatives(form: str, num_videos: int, num_negatives: int, item: Item) -> Item:
+    """Sample an item's `negatives` (R, K): bank indices of distinct videos other than its own.
 
     The form `nce` samples with replacement from all videos, as the official code does.
     """
-    negatives = np.empty((len(index), num_negatives), np.int64)
-    for row, (seed, anchor) in enumerate(zip(seeds.tolist(), index.tolist(), strict=True)):
-        # A 64-bit seed may have arrived as a negative int64.
-        rng = np.random.default_rng([seed % 2**64, anchor, _STREAM])
+    negatives = []
+    for rng in clip_generators(item, _STREAM):
         if form == "nce":
-            negatives[row] = rng.integers(num_videos, size=num_negatives)
+            negatives.append(rng.integers(num_videos, size=num_negatives))
         else:
             sampled = rng.choice(num_videos - 1, num_negatives, replace=False)
-            negatives[row] = sampled + (sampled >= anchor)
-    return torch.from_numpy(negatives)
+            negatives.append(sampled + (sampled >= item["index"]))
+    return {"negatives": torch.from_numpy(np.stack(negatives))}
 
 
 LOSSES = {"softmax": softmax_loss, "nce": nce_loss}
@@ -93,11 +92,10 @@ class InstanceRecognition(BankTask):
     options: InstanceRecognitionOptions
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
-        embeddings, index, seeds = self.embed(batch)
+        embeddings, index = self.embed(batch)
         num_videos, rows, options = len(self.bank.video_ids), self.bank.rows, self.options
-        negatives = draw_negatives(options.form, seeds, index, num_videos, options.num_negatives)
         # Gather the rows (B, K, D); `embedding` is three times faster than indexing.
-        negative_rows = functional.embedding(negatives.to(rows.device), rows)
+        negative_rows = functional.embedding(batch["negatives"].flatten(0, 1), rows)
         # Disable autocast: dividing by the temperature amplifies half-precision errors.
         with torch.autocast(rows.device.type, enabled=False):
             embeddings = embeddings.to(rows.dtype)
@@ -120,7 +118,8 @@ def build(context: Context, recipe: InstanceRecognitionRecipe) -> Training:
         num_negatives = at_most("num_negatives", options.num_negatives, len(videos) - 1)
         options = replace(options, num_negatives=num_negatives)
     task = InstanceRecognition(options, *bank_parts(context, options, videos))
-    return bank_training(context, task)
+    negatives = partial(draw_negatives, options.form, len(videos), options.num_negatives)
+    return bank_training(context, task, negatives)
 
 
 def main(args: PretrainInstanceRecognition) -> None:

@@ -27,7 +27,6 @@ from scipy.stats import entropy
 from sklearn.metrics import normalized_mutual_info_score
 from torch import Tensor
 
-from pipelines.features.clips.colour import ClipColours
 from pipelines.features.clustering.cluster_vectors import read_assignments
 from pipelines.features.clustering.kmeans import assign, fit_kmeans
 from pipelines.features.trajectories.encode_fisher import read_all_vectors
@@ -106,11 +105,10 @@ class LocalAggregation(memory_bank.BankTask):
         steps_per_epoch: int,
         model: Classifier,
         bank: memory_bank.MemoryBank,
-        colours: ClipColours | None = None,
         embed_videos: memory_bank.EmbedVideos | None = None,
     ) -> None:
         """Use fixed `clusters` (M, N), or call `cluster` at the start of every epoch."""
-        super().__init__(options, model, bank, colours, embed_videos)
+        super().__init__(options, model, bank, embed_videos)
         if clusters is None:
             shape = (options.kmeans.num_clusterings, len(bank.video_ids))
             clusters = np.full(shape, UNKNOWN, np.int64)
@@ -136,7 +134,7 @@ class LocalAggregation(memory_bank.BankTask):
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         """Return the loss, the fraction of close neighbours, and bank and cluster monitors."""
-        embeddings, index, _ = self.embed(batch)
+        embeddings, index = self.embed(batch)
         # Disable autocast: dividing by the temperature amplifies half-precision errors.
         with torch.autocast(self.bank.rows.device.type, enabled=False):
             similarity = embeddings.to(self.bank.rows.dtype) @ self.bank.rows.T

@@ -6,13 +6,15 @@ Shapes: B videos per batch, 2 clips each (query, key), C channels, T frames, S x
 """
 
 import copy
+import math
 from collections.abc import Sequence
+from functools import partial
 
 import numpy as np
 import torch
 from torch import Tensor, nn
 
-from pipelines.features.clips.colour import network_input
+from pipelines.features.clips.augment import Augment, Item, draw_clip_colours, normalise_clips
 from pipelines.io.command import run
 from pipelines.io.errors import ConfigError
 from pipelines.models.heads import Classifier, build_classifier
@@ -35,13 +37,16 @@ from pipelines.papers.pretraining.momentum_contrast import (
     Embeddings,
     MemoryQueue,
     contrast_logits,
-    follow,
-    forward_in_groups,
-    forward_shuffled,
     modist_terms,
     spread,
+    update_momentum,
 )
-from pipelines.papers.training.clip_sources import sampled_batches, sampled_score, videos_with
+from pipelines.papers.training.clip_sources import (
+    WithEntries,
+    sampled_batches,
+    sampled_score,
+    videos_with,
+)
 from pipelines.papers.training.distributed import gather_rows, local_slice, num_processes
 from pipelines.papers.training.tasks import Batch, Task
 from pipelines.papers.training.trainer import Training
@@ -51,7 +56,6 @@ from pipelines.video.frame_store import FrameStore
 
 # Video index that matches no row of a queue.
 NO_VIDEO = -2
-UNSCALED = MapScale()
 # Ids from which `part_seed` derives a separate initialisation seed for each module.
 VISUAL_PROJECTION, MOTION_BACKBONE, MOTION_PROJECTION = range(1, 4)
 
@@ -65,19 +69,19 @@ class Pathway(nn.Module):
         self.memory = MemoryQueue(queue_size, online.embedding_dim)
 
     @torch.no_grad()
-    def keys(self, clips: Tensor, num_groups: int, order: Tensor | None) -> Tensor:
-        """Embed key clips ``(B, C, T, S, S)`` in `num_groups` batch norm groups on this process.
+    def keys(self, clips: Tensor, order: Tensor, part_size: int) -> Tensor:
+        """Embed key clips ``(B, C, T, S, S)``, shuffled across processes, `part_size` at a time.
 
-        `order`, if given, shuffles them across all processes.
+        `order` is a permutation of the clips of all processes, and the same in each of them.
         """
-        if order is None:
-            return forward_in_groups(self.slow, clips, num_groups)
         local = local_slice(len(order))
-        return forward_shuffled(self.slow, clips, num_groups, order, local, gather_rows)
+        parts = torch.split(gather_rows(clips)[order[local]], part_size)
+        shuffled = gather_rows(torch.cat([self.slow(part) for part in parts]))
+        return shuffled[order.argsort()[local]]
 
-    def embed(self, clips: Tensor, keys: Tensor, index: Tensor, num_groups: int) -> Embeddings:
+    def embed(self, clips: Tensor, keys: Tensor, index: Tensor) -> Embeddings:
         """Embed query clips ``(B, C, T, S, S)`` of the videos `index`, and add their negatives."""
-        query = forward_in_groups(self.online, clips, num_groups)
+        query = self.online(clips)
         return Embeddings(query, keys, self.memory.rows, self.memory.is_excluded(index))
 
 
@@ -93,27 +97,31 @@ class MotionDistillation(Task):
         visual: Embedder,
         motion: Embedder | None,
         options: ModistOptions,
-        clips: ClipConfig,
-        map_scale: MapScale = UNSCALED,
+        batch_size: int,
     ) -> None:
-        """Wrap the encoders; `visual` must share its backbone with `model`."""
+        """Wrap the encoders; `visual` must share its backbone with `model`.
+
+        `batch_size` is that of all processes. One group means ordinary batch norm.
+        """
         super().__init__()
-        self.model = model
+        self.model, self.options = model, options
+        self.has_norm_groups = options.num_groups > 1
+        self._group_size = batch_size // options.num_groups if self.has_norm_groups else 1
+        for embedder in filter(None, (visual, motion)) if self.has_norm_groups else ():
+            embedder.normalise_in_groups(self._group_size)
         self.visual = Pathway(visual, options.queue_size)
         self.motion = None if motion is None else Pathway(motion, options.queue_size)
-        self.options, self.clips, self._map_scale = options, clips, map_scale
-        self.has_norm_groups = options.num_groups > 1
         self._pending_keys: list[tuple[Pathway, Tensor, Tensor]] = []
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         """Return the loss, its terms, the contrastive top-1 accuracy and the embedding spread."""
         if "rgb_keys" not in batch:
             batch = self._with_keys(batch)
-        index, num_groups = batch["index"], len({*batch["norm_group"]})
-        visual = self.visual.embed(batch["rgb"], batch["rgb_keys"], index, num_groups)
+        index = batch["index"]
+        visual = self.visual.embed(batch["rgb"], batch["rgb_keys"], index)
         motion = None
         if self.motion is not None:
-            motion = self.motion.embed(batch["motion"], batch["motion_keys"], index, num_groups)
+            motion = self.motion.embed(batch["motion"], batch["motion_keys"], index)
         options = self.options
         logits = contrast_logits(visual, options.temperature)
         terms = modist_terms(visual, motion, options.temperature, options.terms, options.negatives)
@@ -128,8 +136,8 @@ class MotionDistillation(Task):
     def score(self, batch: Batch) -> Tensor:
         """Return 1 for each video whose visual key outranks all negatives, else 0."""
         no_video = torch.full_like(batch["index"], NO_VIDEO)
-        queries, keys = self._rgb(batch).unbind(1)
-        embeddings = self.visual.embed(queries, self.visual.keys(keys, 1, None), no_video, 1)
+        queries, keys = batch["rgb"].unbind(1)
+        embeddings = self.visual.embed(queries, self.visual.slow(keys), no_video)
         logits = contrast_logits(embeddings, self.options.temperature)
         return (logits.argmax(dim=1) == 0).float()
 
@@ -139,62 +147,51 @@ class MotionDistillation(Task):
             pathway.memory.enqueue(gather_rows(keys), gather_rows(index))
         self._pending_keys.clear()
         for modality in filter(None, (self.visual, self.motion)):
-            follow(modality.slow, modality.online, self.options.momentum)
+            update_momentum(modality.slow, modality.online, self.options.momentum)
 
     def norm_group_size(self, batch: Batch) -> int:
-        return len(batch["index"]) // self._num_local_groups if self.has_norm_groups else 1
+        return self._group_size
 
     def micro_batches(self, batch: Batch, num_parts: int) -> list[Batch]:
         """Split a batch after computing its keys, which are shuffled over the whole batch.
 
         Keys need little memory. With batch norm groups, splitting does not change the result.
         """
-        return super().micro_batches(self._with_keys(batch), num_parts)
+        return super().micro_batches(self._with_keys(batch, num_parts), num_parts)
 
     def passes(self, batch: Batch, num_videos: int) -> list[Pass]:
-        inputs = {self.visual: batch["rgb"].to("meta", torch.float32)}
-        if self.motion is not None:
-            inputs[self.motion] = self._maps({"motion": batch["motion"].to("meta")})
-        size = len(batch["index"]) // self._num_local_groups
-        # A dummy ReLU pass adds the whole batch's normalised float clips to the memory estimate.
-        passes = [Pass(nn.ReLU(), clips) for clips in inputs.values()]
-        passes += [Pass(pathway.slow, clips[:size, 1]) for pathway, clips in inputs.items()]
-        for pathway, clips in inputs.items():
-            passes += [Pass(pathway.online, group) for group in clips[:num_videos, 0].split(size)]
-        return passes
+        num_keys = num_videos if self.has_norm_groups else None
+        pathways = self._pathways.items()
+        passes = [Pass(pathway.slow, batch[name][:num_keys, 1]) for name, pathway in pathways]
+        return passes + [Pass(path.online, batch[name][:num_videos, 0]) for name, path in pathways]
 
     @property
-    def _num_local_groups(self) -> int:
-        return max(1, self.options.num_groups // num_processes())
+    def _pathways(self) -> dict[str, Pathway]:
+        return {"rgb": self.visual} | ({"motion": self.motion} if self.motion else {})
 
-    def _with_keys(self, batch: Batch) -> Batch:
-        """Return the normalised query clips and their keys, which are stored for `after_step`."""
-        index, num_groups, order = batch["index"], self._num_local_groups, None
-        if self.has_norm_groups:
-            seeds = gather_rows(batch["seed"])
-            generator = torch.Generator().manual_seed(int(seeds[0]))
-            order = torch.randperm(len(seeds), generator=generator).to(seeds.device)
-        groups = [row * num_groups // len(index) for row in range(len(index))]
-        queries = {**batch, "norm_group": groups}
-        pathways = ("rgb", self.visual, self._rgb), ("motion", self.motion, self._maps)
-        for name, pathway, normalised in pathways:
-            if pathway is not None:
-                queries[name], key_clips = normalised(batch).unbind(1)
-                queries[f"{name}_keys"] = keys = pathway.keys(key_clips, num_groups, order)
-                self._pending_keys.append((pathway, keys, index))
+    def _with_keys(self, batch: Batch, num_parts: int = 1) -> Batch:
+        """Return the query clips and their keys, which are stored for `after_step`."""
+        queries, index = dict(batch), batch["index"]
+        for name, pathway in self._pathways.items():
+            queries[name], clips = batch[name].unbind(1)
+            if self.has_norm_groups:
+                # The samples' seeds are random, so sorting them shuffles the batch.
+                order = gather_rows(batch["seed"]).argsort(stable=True)
+                num_groups = math.ceil(len(index) / self._group_size / num_parts)
+                keys = pathway.keys(clips, order, num_groups * self._group_size)
+            else:
+                with torch.no_grad():
+                    keys = pathway.slow(clips)
+            queries[f"{name}_keys"] = keys
+            self._pending_keys.append((pathway, keys, index))
         return queries
 
-    def _rgb(self, batch: Batch) -> Tensor:
-        """Return normalised clips ``(B, 2, 3, T, S, S)``, colour-jittered in training."""
-        jitter = self.options.colour if self.training else None
-        mean, std = self.clips.rgb_mean, self.clips.rgb_std
-        return network_input(batch["rgb"], mean, std, jitter, batch["seed"].tolist())
 
-    def _maps(self, batch: Batch) -> Tensor:
-        """Return normalised motion clips ``(B, 2, C, T, S, S)``."""
-        clips = self._map_scale(batch["motion"])
-        copies = self.options.motion.copies if self.options.motion else 1
-        return clips if copies == 1 else clips.expand(-1, -1, copies, -1, -1, -1)
+def network_input(clips: ClipConfig, map_scale: MapScale, copies: int, batch: Item) -> Item:
+    """Jitter and normalise the RGB clips, and scale the motion clips to `copies` channels each."""
+    maps = map_scale(batch["motion"])
+    shape = *maps.shape[:2], copies * maps.shape[2], *maps.shape[3:]
+    return normalise_clips(batch, clips) | {"motion": maps.expand(shape)}
 
 
 class PretrainModist(PretrainArguments, kw_only=True):
@@ -213,12 +210,16 @@ def build(context: Context, recipe: ModistRecipe) -> Training:
     samples = (context.clips, options.crop_area, options.crop_ratio)
     dataset = QueryKeyDataset(videos, frames, reader, *samples, options.blur)
     held = QueryKeyDataset(context.held, frames, None, *samples, None)
+    jittered = WithEntries(dataset, partial(draw_clip_colours, options.colour, None))
+    augment: ClipConfig | Augment = context.clips
+    if reader is not None and options.motion is not None:
+        augment = partial(network_input, context.clips, reader.scale, options.motion.copies)
     return Training(
         clips=context.clips,
         num_videos=len(videos),
         task=_task(context, options, reader),
-        batches=sampled_batches(dataset, len(videos), recipe.batch_size, context.seed),
-        validate=sampled_score(held, len(context.held), context.seed),
+        batches=sampled_batches(jittered, len(videos), recipe.batch_size, context.seed, augment),
+        validate=sampled_score(held, len(context.held), context.seed, context.clips),
     )
 
 
@@ -278,8 +279,7 @@ def _task(
         shape = options.motion.clips
         network.check_clip(shape.num_frames, shape.crop_px, shape.crop_px)
         motion = Embedder(network, options.embedding_dim, part_seed(context, MOTION_PROJECTION))
-    map_scale = UNSCALED if reader is None else reader.scale
-    return MotionDistillation(model, visual, motion, options, context.clips, map_scale)
+    return MotionDistillation(model, visual, motion, options, context.recipe.batch_size)
 
 
 def take_subset(videos: Sequence[str], subset: SourceSubset | None) -> list[str]:

@@ -8,7 +8,6 @@ Shapes: B images per batch, R square crops of each, C_T labels, S x S px.
 """
 
 from collections.abc import Sequence
-from dataclasses import replace
 from fractions import Fraction
 from typing import NamedTuple
 
@@ -18,15 +17,15 @@ import torch
 from torch import Tensor
 from torch.utils.data import Dataset
 
-from pipelines.features.clips.clip_dataset import Item, SampleKey, check_stored
-from pipelines.features.clips.colour import draw_colours, normalised, recoloured
+from pipelines.features.clips.augment import Item, normalise_clips
+from pipelines.features.clips.clip_dataset import SampleKey, check_stored
+from pipelines.features.clips.colour import draw_colours
 from pipelines.io.arrays import IntArray
 from pipelines.io.command import log, run
 from pipelines.io.errors import ConfigError
 from pipelines.models.heads import Classifier
-from pipelines.models.memory import Pass
 from pipelines.papers.pretraining.method import Context, PretrainArguments, build_model, pretrain
-from pipelines.papers.training.clip_sources import sampled_batches, sampled_score
+from pipelines.papers.training.clip_sources import WithEntries, sampled_batches, sampled_score
 from pipelines.papers.training.tasks import Batch, PretextClassification
 from pipelines.papers.training.trainer import Training
 from pipelines.settings.clips import ClipConfig, ColourConfig
@@ -146,7 +145,7 @@ def sample_generator(seed: int, stream: int) -> np.random.Generator:
 
 
 class PseudoMotion:
-    """Generator of labelled pseudo-motion clips, on the device of the source images.
+    """Generator of labelled pseudo-motion clips: loader workers `draw`, and the device makes them.
 
     The stride and flip settings of `clips` are ignored.
     """
@@ -176,87 +175,59 @@ class PseudoMotion:
         """Number of square crops per image."""
         return self.num_labels if self.config.crop_per_label else 1
 
-    def generate(self, sources: Tensor, seeds: list[int]) -> tuple[Tensor, Tensor]:
-        """Generate one clip per pseudo motion class from every source image, with a seed each.
+    def draw(self, item: Item) -> Item:
+        """Sample the parameters of an image's clips, one row for each pseudo motion class."""
+        config, count, num_frames = self.config, self.num_labels, self.clips.num_frames
+        seed, crop_px = item["seed"] + (item["index"] << 64), self.clips.crop_px
+        room = self.source_px - crop_px
+        starts = draw_starts(seed, self.pool, config.granularity, room)
+        positions = crop_positions(starts, self.pool, config.granularity, room, num_frames)
+        is_flipped = (sample_generator(seed, FLIP).random(count) < 0.5) & (config.flip != "none")
+        is_relabelled = is_flipped & (config.flip == "relabel")
+        labels = np.where(is_relabelled, self._mirrored, np.arange(count))
+        arrays = {"positions": positions, "is_flipped": is_flipped, "label": labels}
+        if config.mask_ratio is not None:
+            masks = draw_masks(seed, count, config.mask_ratio, crop_px, num_frames)
+            left = np.where(is_flipped, crop_px - masks.side - masks.left, masks.left)
+            arrays["masks"] = np.stack(masks._replace(left=left), axis=1)
+        if self.colours is not None:
+            times = num_frames if config.jitter_per_frame else 1
+            rng = sample_generator(seed, COLOUR)
+            # Greyscale applies to whole clips, even with per-frame jitter.
+            colours = draw_colours(rng, self.colours, count * times, grey_run=times)
+            arrays["colours"] = colours.reshape(count, times, -1, 2)
+        return {name: torch.from_numpy(values) for name, values in arrays.items()}
 
-        `sources` is ``(B, num_crops, 3, L_s, L_s)`` uint8. Returns normalised clips
-        ``(M, 3, N, L, L)`` float32 and their labels ``(M,)``.
-        """
-        frames = self._crop(sources.flatten(0, 1), seeds)
-        masks = self._masks(seeds)
+    def __call__(self, batch: Item) -> Item:
+        """Add the normalised clips `rgb`, ``(B, C_T, 3, N, L, L)``, to a batch or a single item."""
+        left, top = batch["positions"].flatten(0, -3).unbind(1)
+        frames = crop_windows(batch["image"].flatten(0, -4), left, top, self.clips.crop_px)
+        if self.config.flip != "none":
+            frames = torch.where(batch["is_flipped"].view(-1, 1, 1, 1, 1), frames.flip(-1), frames)
+        masks = batch["masks"].flatten(0, -2) if "masks" in batch else None
         if masks is not None and not self.config.mask_after_jitter:
             frames = apply_static_mask(frames, masks)
-        clips = self._jittered(frames, seeds)
+        clips = normalise_clips(batch | {"rgb": frames.transpose(1, 2)}, self.clips)["rgb"]
         if masks is not None and self.config.mask_after_jitter:
             clips = apply_static_mask(clips.transpose(1, 2), masks).transpose(1, 2)
-        return self._flipped(clips, seeds)
-
-    def _crop(self, sources: Tensor, seeds: list[int]) -> Tensor:
-        clips, granularity = self.clips, self.config.granularity
-        room = self.source_px - clips.crop_px
-        starts = np.concatenate([draw_starts(s, self.pool, granularity, room) for s in seeds])
-        speeds = np.tile(self.pool, (len(seeds), 1))
-        positions = crop_positions(starts, speeds, granularity, room, clips.num_frames)
-        return crop_windows(sources, positions[:, 0], positions[:, 1], clips.crop_px)
-
-    def _masks(self, seeds: list[int]) -> Masks | None:
-        ratio, clips = self.config.mask_ratio, self.clips
-        if ratio is None:
-            return None
-        masks = [
-            draw_masks(seed, self.num_labels, ratio, clips.crop_px, clips.num_frames)
-            for seed in seeds
-        ]
-        return Masks(*map(np.concatenate, zip(*masks, strict=True)))
-
-    def _jittered(self, frames: Tensor, seeds: list[int]) -> Tensor:
-        """Apply colour jitter and return normalised clips ``(M, 3, N, L, L)``."""
-        mean_std = self.clips.rgb_mean, self.clips.rgb_std
-        if self.colours is None:
-            return normalised(frames.float().div_(255).transpose(1, 2), *mean_std)
-        num_frames = self.clips.num_frames
-        times, repeats = (num_frames, 1) if self.config.jitter_per_frame else (1, num_frames)
-        count = self.num_labels * times
-        rngs = (sample_generator(seed, COLOUR) for seed in seeds)
-        rows = draw_colours(rngs, self.colours, count).repeated(repeats)
-        # Greyscale applies to whole clips, even with per-frame jitter.
-        rows = replace(rows, is_grey=np.repeat(rows.is_grey[::num_frames], num_frames))
-        return recoloured(frames, rows, self.colours.grey_first, *mean_std)
-
-    def _flipped(self, clips: Tensor, seeds: list[int]) -> tuple[Tensor, Tensor]:
-        labels = np.tile(np.arange(self.num_labels), len(seeds))
-        if self.config.flip != "none":
-            count = self.num_labels
-            coins = [sample_generator(seed, FLIP).random(count) < 0.5 for seed in seeds]
-            flipped = np.flatnonzero(np.concatenate(coins))
-            index = torch.from_numpy(flipped).to(clips.device)
-            clips[index] = clips[index].flip(-1)
-            if self.config.flip == "relabel":
-                labels[flipped] = self._mirrored[labels[flipped]]
-        return clips, torch.from_numpy(labels).to(clips.device)
+        return batch | {"rgb": clips.unflatten(0, batch["label"].shape)}
 
 
-def crop_windows(sources: Tensor, left: IntArray, top: IntArray, crop_px: int) -> Tensor:
+def crop_windows(sources: Tensor, left: Tensor, top: Tensor, crop_px: int) -> Tensor:
     """Crop moving windows from still images, giving M clips of N frames ``(M, N, 3, L, L)``.
 
     `left` and `top` are ``(M, N)``. `sources` ``(S, 3, L_s, L_s)`` has one image per clip, or one
     per group of consecutive clips.
     """
-    device = sources.device
-    source_index = torch.arange(len(sources), device=device).repeat_interleave(
-        len(left) // len(sources)
-    )
+    source_index = torch.arange(len(left), device=sources.device) // (len(left) // len(sources))
     # Strided view of the crop at every possible position, without copying.
     windows = sources.unfold(2, crop_px, 1).unfold(3, crop_px, 1).permute(0, 2, 3, 1, 4, 5)
-    rows, columns = torch.from_numpy(top).to(device), torch.from_numpy(left).to(device)
-    return windows[source_index[:, None], rows, columns]
+    return windows[source_index[:, None], top, left]
 
 
-def apply_static_mask(frames: Tensor, masks: Masks) -> Tensor:
-    """Freeze each clip of ``(M, N, C, L, L)`` outside its mask's square (MoSI, Eq. 3)."""
-    top, left, side, still = (
-        torch.from_numpy(mask_part).to(frames.device)[:, None] for mask_part in masks
-    )
+def apply_static_mask(frames: Tensor, masks: Tensor) -> Tensor:
+    """Freeze each clip of ``(M, N, C, L, L)`` outside its `Masks` ``(M, 4)`` (MoSI, Eq. 3)."""
+    top, left, side, still = masks[:, :, None].unbind(1)
     position = torch.arange(frames.shape[-1], device=frames.device)
     rows, columns = ((position >= first) & (position < first + side) for first in (top, left))
     window = rows[:, :, None] & columns[:, None, :]  # (M, L, L)
@@ -307,33 +278,14 @@ class FrameDataset(Dataset[Item]):
 
 
 class MotionClassification(PretextClassification):
-    """Cross-entropy over the pseudo motions generated from single images.
+    """Cross-entropy over the pseudo motions of a batch from `PseudoMotion`."""
 
-    A batch holds ``image`` ``(B, R, 3, S, S)``, ``index`` and ``seed`` ``(B,)``. Clips are
-    generated on the device and depend only on their sample, not on the batch.
-    """
-
-    def __init__(self, model: Classifier, motion: PseudoMotion) -> None:
+    def __init__(self, model: Classifier) -> None:
         super().__init__()
         self.model = model
-        self.motion = motion
-
-    def passes(self, batch: Batch, num_videos: int) -> list[Pass]:
-        clips, num_clips = self.motion.clips, num_videos * self.motion.num_labels
-        shape = num_clips, 3, clips.num_frames, clips.crop_px, clips.crop_px
-        return [Pass(self.model, torch.empty(shape, device="meta"))]
 
     def predict(self, batch: Batch) -> tuple[Tensor, Tensor]:
-        with torch.no_grad():
-            clips, labels = self.motion.generate(batch["image"], sample_seeds(batch))
-        logits: Tensor = self.model(clips)
-        return logits, labels
-
-
-def sample_seeds(batch: Batch) -> list[int]:
-    """Combine each sample's seed and video index into one seed, unique per video."""
-    pairs = zip(batch["seed"].tolist(), batch["index"].tolist(), strict=True)
-    return [seed + (index << 64) for seed, index in pairs]
+        return self.model(batch["rgb"].flatten(0, 1)), batch["label"].flatten()
 
 
 class PretrainMosi(PretrainArguments, kw_only=True):
@@ -353,16 +305,18 @@ def build(context: Context, recipe: MosiRecipe) -> Training:
     motion = PseudoMotion(options.motion, context.clips, options.colours)
     _log_motions(motion)
     train, held = (
-        FrameDataset(videos, frames, motion.source_px, motion.num_crops)
+        WithEntries(FrameDataset(videos, frames, motion.source_px, motion.num_crops), motion.draw)
         for videos in (context.videos, context.held)
     )
     model = build_model(context, motion.num_labels)
     return Training(
         clips=context.clips,
         num_videos=len(context.videos),
-        task=MotionClassification(model, motion),
-        batches=sampled_batches(train, len(train), recipe.batch_size, context.seed),
-        validate=sampled_score(held, len(held), context.seed),
+        task=MotionClassification(model),
+        batches=sampled_batches(
+            train, len(context.videos), recipe.batch_size, context.seed, motion
+        ),
+        validate=sampled_score(held, len(context.held), context.seed, motion),
     )
 
 

@@ -33,7 +33,7 @@ HEAD_LAYERS = (nn.Linear, nn.Conv1d, nn.Conv2d, nn.Conv3d)
 class OwnTask(Task):
     """A `Task` that wraps a user's objective: an `nn.Module` with `forward` and optional hooks."""
 
-    may_release_weights = True
+    may_release_weights = scores_single_videos = True
 
     def __init__(self, model: Classifier, recipe: OwnRecipe, seed: int) -> None:
         super().__init__()

@@ -6,6 +6,7 @@ these combinations.
 """
 
 import dataclasses
+import functools
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -18,6 +19,7 @@ from pipelines.features.clustering.kmeans import assign, fit_kmeans
 from pipelines.io.command import log, run
 from pipelines.io.errors import ConfigError
 from pipelines.models.heads import Classifier
+from pipelines.models.preparation import prepare_network
 from pipelines.papers.pretraining import method
 from pipelines.papers.training.clip_sources import (
     centre_features,
@@ -45,15 +47,15 @@ class VideoClassification(Classification):
     """Cross-entropy between every clip and its video's pseudo-label.
 
     The labels are checkpointed, because reclustering on resume could number the clusters
-    differently on another machine.
+    differently on another machine. So a batch's `label` holds its videos' `rows` in that buffer.
     """
 
     labels: Tensor
 
     def __init__(self, model: Classifier, label: Mapping[str, int]) -> None:
         super().__init__(model, "rgb")
-        self._row = {video_id: row for row, video_id in enumerate(sorted(label))}
-        self.register_buffer("labels", torch.tensor([label[video_id] for video_id in self._row]))
+        self.rows = {video_id: row for row, video_id in enumerate(sorted(label))}
+        self.register_buffer("labels", torch.tensor([label[video_id] for video_id in self.rows]))
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         return super().forward(self._labelled(batch))
@@ -62,8 +64,11 @@ class VideoClassification(Classification):
         return super().score(self._labelled(batch))
 
     def _labelled(self, batch: Batch) -> Batch:
-        rows = [self._row[video_id] for video_id in batch["video_id"]]
-        return {**batch, "label": self.labels[rows][:, None].expand(-1, batch["rgb"].shape[1])}
+        return {**batch, "label": self.labels[batch["label"]]}
+
+
+def row_of(rows: Mapping[str, int], video_id: str, first_frame: int, last_frame: int) -> int:
+    return rows[video_id]
 
 
 class PretrainPseudoLabels(method.PretrainArguments, kw_only=True):
@@ -80,12 +85,14 @@ def build(context: method.Context, recipe: PseudoLabelRecipe) -> Training:
         start = dataclasses.replace(context, init_from=None)
     elif context.init_from is None:
         raise ConfigError("options.start is init_from, but init_from is null; set it to a recipe")
+    task = VideoClassification(method.build_model(start, num_clusters), label)
+    row = functools.partial(row_of, task.rows)
     return Training(
         clips=clips,
         num_videos=len(train),
-        task=VideoClassification(method.build_model(start, num_clusters), label),
-        batches=training_batches(source, train, clips, None, recipe, context.seed),
-        validate=validation_score(source, held, clips, None),
+        task=task,
+        batches=training_batches(source, train, clips, row, recipe, context.seed),
+        validate=validation_score(source, held, clips, row),
     )
 
 
@@ -103,8 +110,9 @@ def _labels(context: method.Context, options: PseudoLabelOptions) -> tuple[dict[
     videos, kmeans = sorted([*context.videos, *context.held]), options.kmeans
     method.check_at_most("kmeans.num_clusters", kmeans.num_clusters, len(videos))
     log.info("computing features of the centre clips of %d videos", len(videos))
-    model = context.init_from.eval().to(context.device)
-    features = centre_features(model.backbone, videos, context.source.frames, context.clips).numpy()
+    model, frames = context.init_from.eval(), context.source.frames
+    precision = prepare_network(model, context.device, model.training_precision, is_brief=True)
+    features = centre_features(model.backbone, videos, frames, context.clips, precision).numpy()
     clustering = fit_kmeans(
         features,
         kmeans.num_clusters,

@@ -15,7 +15,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
-from pipelines.features.clips.clip_dataset import Item
+from pipelines.features.clips.augment import Item
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import run
 from pipelines.io.errors import DatasetError

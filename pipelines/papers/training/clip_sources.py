@@ -3,44 +3,47 @@
 import logging
 import os
 import textwrap
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import numpy as np
 import torch
 from torch.utils.data import Dataset
 
+from pipelines.features.clips.augment import (
+    Augment,
+    Item,
+    draw_clip_colours,
+    normalise_clips,
+    staged,
+)
 from pipelines.features.clips.clip_dataset import (
     ClipDataset,
     DrawStarts,
-    Item,
     LabelFunction,
     SampleKey,
     ViewDataset,
-    normalise_clips,
     step_batches,
 )
-from pipelines.features.clips.colour import network_input
+from pipelines.features.clips.inference import clip_outputs
 from pipelines.features.clips.loader import load_batches, load_items, num_workers
 from pipelines.features.clips.sampling import random_starts, span, tuple_span
 from pipelines.features.flow.edge_store import EdgeStore
 from pipelines.features.flow.extract_flow import FlowStore
 from pipelines.io.command import Arguments, Files, Output
 from pipelines.io.errors import ConfigError, DatasetError
-from pipelines.models.device import device, uncompiled
-from pipelines.models.memory import forward_in_parts
+from pipelines.models.device import device
+from pipelines.models.preparation import uncompiled
 from pipelines.papers.training.distributed import gather_rows, local_slice
-from pipelines.papers.training.engine import Batches, in_groups, mean_score, on_device
+from pipelines.papers.training.engine import Batches, mean_score
 from pipelines.papers.training.tasks import Batch, Task
 from pipelines.settings.clips import ClipConfig, ColourConfig
 from pipelines.settings.config_file import ComputeConfig
 from pipelines.settings.loading import MAX_VALIDATION_WORKERS, VALIDATION_CLIPS
-from pipelines.settings.training import RecipeConfig
+from pipelines.settings.training import Precision, RecipeConfig
 from pipelines.video.frame_store import FrameStore, read_frame_index
-
-# Batch size for computing the features of each video's centre clip.
-CENTRE_CLIPS = 32
 
 log = logging.getLogger(__name__)
 
@@ -125,10 +128,12 @@ def training_batches(
     draw_starts: DrawStarts = random_starts,
     edges: EdgeStore | None = None,
     entries: Callable[[Item], Item] | None = None,
+    colour: ColourConfig | None = None,
 ) -> Batches:
     """Return a function that yields batches of random clips, deterministically for each step.
 
     See `pipelines.features.clips.clip_dataset.ClipDataset` and `WithEntries` for the arguments.
+    `colour` is a recipe's colour jitter, which follows that of `clips`.
     """
     if all(source.num_frames[video_id] == 1 for video_id in videos):
         raise DatasetError(
@@ -141,58 +146,43 @@ def training_batches(
     )
     if entries:
         dataset = WithEntries(dataset, entries)
-    jitter = clips.colour_jitter if source.frames else None
-    return sampled_batches(dataset, len(videos), recipe.batch_size, seed, clips, jitter)
+    if source.frames:
+        dataset = WithEntries(dataset, partial(draw_clip_colours, clips.colour_jitter, colour))
+    return sampled_batches(dataset, len(videos), recipe.batch_size, seed, clips)
 
 
 def sampled_batches(
-    dataset: Dataset[Item],
-    num_videos: int,
-    batch_size: int,
-    seed: int,
-    clips: ClipConfig | None = None,
-    jitter: ColourConfig | None = None,
+    dataset: Dataset[Item], num_videos: int, batch_size: int, seed: int, clips: ClipConfig | Augment
 ) -> Batches:
-    """Return a function that yields batches of `dataset`, deterministically for each step.
+    """Return a function that yields batches of `dataset` on the device, deterministically by step.
 
     `dataset` is indexed by `SampleKey`. `seed` determines both the order and the augmentation.
-    Raw clips are normalised by `clips`; if `clips` is None, the task must normalise them.
+    Raw clips are converted to network input by `clips`: its normalisation, or a method's function.
     """
 
     def batches(first_step: int, num_steps: int) -> Iterable[Batch]:
         part = local_slice(batch_size)
         keys = step_batches(num_videos, batch_size, seed, first_step, num_steps, part)
-        is_cuda = device().type == "cuda"
-        loader = load_batches(dataset, keys, num_workers(), pin_memory=is_cuda)
-        return _normalised(loader, clips, jitter) if clips else loader
+        loader = load_batches(dataset, keys, num_workers(), pin_memory=device().type == "cuda")
+        return staged(loader, _augment(clips))
 
     return batches
 
 
 def loaded_items(
     dataset: Dataset[Item],
-    clips: ClipConfig | None,
+    clips: ClipConfig | Augment,
     keys: Sequence[SampleKey] | None = None,
     is_validation: bool = False,
 ) -> Iterable[Item]:
-    """Load unbatched items in order. Raw clips are normalised by `clips`, if that is given."""
+    """Load unbatched items onto the device, in order. See `sampled_batches` for `clips`."""
     count = min(num_workers(), MAX_VALIDATION_WORKERS) if is_validation else num_workers()
     loader = load_items(dataset, count, keys, pin_memory=device().type == "cuda")
-    return _normalised(loader, clips) if clips else loader
+    return staged(loader, _augment(clips))
 
 
-def _normalised(
-    batches: Iterable[Batch], clips: ClipConfig, jitter: ColourConfig | None = None
-) -> Iterator[Item]:
-    """Move a batch's raw clips to the GPU and normalise them; its other entries stay on the CPU."""
-    # The engine prefetches in a thread, and MPS crashes if two threads use it (pytorch#197805).
-    target = device() if device().type == "cuda" else torch.device("cpu")
-    for batch in batches:
-        raw = on_device({name: batch[name] for name in ("rgb", "flow") if name in batch}, target)
-        if jitter:
-            seeds = batch["seed"].tolist()
-            raw["rgb"] = network_input(raw["rgb"], clips.rgb_mean, clips.rgb_std, jitter, seeds)
-        yield {**batch, **normalise_clips(raw, clips)}
+def _augment(clips: ClipConfig | Augment) -> Augment:
+    return partial(normalise_clips, config=clips) if isinstance(clips, ClipConfig) else clips
 
 
 def validation_score(
@@ -213,11 +203,11 @@ def validation_score(
 
 
 def sampled_score(
-    dataset: Dataset[Item], num_videos: int, seed: int, clips: ClipConfig | None = None
+    dataset: Dataset[Item], num_videos: int, seed: int, clips: ClipConfig | Augment
 ) -> Callable[[Task], float] | None:
     """Return a function that scores a task on one fixed random sample per validation video.
 
-    Returns None if there are no videos. See `loaded_items` for `clips`.
+    Returns None if there are no videos. See `sampled_batches` for `clips`.
     """
     if not num_videos:
         return None
@@ -231,12 +221,12 @@ def sampled_score(
     return score
 
 
-@torch.inference_mode()
 def centre_features(
     network: torch.nn.Module,
     videos: Sequence[str],
     frames: FrameStore | None,
     clips: ClipConfig,
+    precision: Precision,
 ) -> torch.Tensor:
     """Return the network's output for each video's centre clip, (N, D) on the CPU.
 
@@ -245,12 +235,9 @@ def centre_features(
     local_videos = videos[local_slice(len(videos))]
     # A process that gets no videos must still know the output dimension D.
     views = ViewDataset(local_videos or videos[:1], frames, None, clips, num_clips=1, raw=True)
-    batches = []
     with uncompiled():
-        for items in in_groups(loaded_items(views, clips), CENTRE_CLIPS):
-            batch = torch.cat([item["rgb"] for item in items])
-            batches.append(forward_in_parts(network, batch).float().cpu())
-    return gather_rows(torch.cat(batches)[: len(local_videos)])
+        outputs = [rows for _, rows in clip_outputs(network, loaded_items(views, clips), precision)]
+    return gather_rows(torch.cat(outputs)[: len(local_videos)])
 
 
 def cache_mb() -> float:

@@ -122,8 +122,8 @@ def summed(values: Tensor) -> Tensor:
     return total
 
 
-def weighted_means(parts: list[tuple[float, Mapping[str, float]]]) -> dict[str, float]:
-    """Average the scalars of a step's micro-batches, given as (weight, scalars), over processes.
+def weighted_means(parts: Iterable[tuple[float, Mapping[str, float]]]) -> dict[str, float]:
+    """Average the scalars of a step's micro-batches, given as (weight, scalars).
 
     Each scalar is averaged over only the micro-batches that report it.
 
@@ -131,7 +131,7 @@ def weighted_means(parts: list[tuple[float, Mapping[str, float]]]) -> dict[str, 
     {'loss': 5.0, 'top1': 0.5}
     """
     totals, weights = defaultdict[str, float](float), defaultdict[str, float](float)
-    for weight, scalars in gather_lists(parts):
+    for weight, scalars in parts:
         for name, value in scalars.items():
             totals[name] += weight * value
             weights[name] += weight

@@ -5,18 +5,17 @@ import itertools
 import logging
 import math
 import shutil
-import sys
 import time
 import zipfile
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import ExitStack, contextmanager, nullcontext
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from statistics import fmean
 from types import MappingProxyType
-from typing import Any, NamedTuple
+from typing import Any
 
 import torch
 from torch import Tensor, nn
@@ -24,15 +23,17 @@ from torch.nn.modules.batchnorm import _BatchNorm
 from torch.optim import Optimizer
 from torch.utils.data import default_collate
 
+from pipelines.features.clips.augment import on_device
+from pipelines.features.clips.inference import full_batch_size
 from pipelines.io.atomic import write_bytes
-from pipelines.io.dead_workers import is_dead_worker
 from pipelines.io.errors import PipelineError, raise_machine_error
 from pipelines.io.file_identity import digest_of, size_and_time
 from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED, Progress
 from pipelines.io.upgrade.checkpoints import FORMAT, adopt_folder, upgrade_state
-from pipelines.models.device import arithmetic, is_compilation_enabled, uncompiled
+from pipelines.models.device import arithmetic, is_compilation_enabled
+from pipelines.models.preparation import uncompiled
 from pipelines.models.recomputation import preserved_statistics
-from pipelines.papers.training.diagnostics import Diagnostics, Step
+from pipelines.papers.training.diagnostics import Diagnostics
 from pipelines.papers.training.distributed import (
     accumulating,
     broadcast,
@@ -43,15 +44,15 @@ from pipelines.papers.training.distributed import (
     rank,
     seed_step,
     summed,
-    weighted_means,
 )
 from pipelines.papers.training.monitors import (
-    captured_outputs,
     feature_health,
     head_health,
+    monitored_outputs,
     non_finite_error,
 )
 from pipelines.papers.training.optimizer import learning_rate
+from pipelines.papers.training.step_results import StepResult, read_steps
 from pipelines.papers.training.tasks import Batch, Task, evaluating
 from pipelines.settings.former import without_former_values
 from pipelines.settings.training import RecipeConfig
@@ -122,10 +123,12 @@ def _parsed(content: bytes) -> dict[str, Any]:
 # History column: the maximum number of micro-batches per batch; absent if no batch was split.
 MICRO_BATCHES = "num_micro_batches"
 # Data source: (start, stop) -> the batches in that range, deterministically. Each step uses
-# `grad_accum_steps` batches, and each process gets its own part of every batch.
+# `grad_accum_steps` batches of equal size, and each process gets its own part of every batch.
 Batches = Callable[[int, int], Iterable[Batch]]
 # A metric of a task, computed at each validation.
 Measure = Callable[[Task], float]
+# Steps between two readings of the losses on a GPU. Each reading leaves it idle for a moment.
+STEPS_PER_READING = 20
 
 
 def ignore_row(row: Mapping[str, float]) -> None:
@@ -150,7 +153,6 @@ class Run:
     best_state: dict[str, Tensor] = field(default_factory=dict)
     num_micro_batches: int = 1  # Micro-batches per batch, see `pipelines.papers.training.fitting`.
     is_recomputed: bool = False  # Whether the task has activation checkpointing.
-    grad_norm: float = math.nan  # L2 norm of the latest gradient, before clipping.
     constants: Mapping[str, float] = field(default_factory=dict)  # Logged with every step.
     latest_losses: deque[float] = field(default_factory=lambda: deque(maxlen=20))
 
@@ -277,12 +279,14 @@ def train(
     measures: Mapping[str, Measure] = MappingProxyType({}),
     report: Callable[[Mapping[str, float]], None] = ignore_row,
     report_step: Callable[[int, Mapping[str, float]], None] | None = None,
+    kept_steps: Container[int] = (),
 ) -> None:
     """Train `run` in place to the end of its schedule, resuming from a checkpoint if present.
 
     `validate` computes the validation score, and `measures` further history columns. `report`
     receives every history row, starting with the restored ones. `report_step` receives the number
     of every step with its loss, learning rate and `Diagnostics`, before a checkpoint is saved.
+    On a GPU that happens a few steps later, but the weights are still those of any `kept_steps`.
     """
     # Read the run's seed first: resuming overwrites it with the seed of the last step.
     seed = torch.initial_seed()
@@ -293,43 +297,32 @@ def train(
     task, recipe, schedule = run.task, run.recipe, run.recipe.schedule
     num_steps, count = schedule.length, recipe.grad_accum_steps
     network, saved = data_parallel(task), time.monotonic()
-    groups = in_groups(batches(run.step * count, num_steps * count), count)
-    group = next(groups, None)
-    diagnostics = Diagnostics(device)
-    with (
-        _prefetching_thread(device) as prefetcher,
-        Progress(label, num_steps, "steps", done=run.step, is_shown=rank() == 0) as progress,
-    ):
+    diagnostics, unread = Diagnostics(device), list[StepResult]()
+    inputs = diagnostics.timed(batches(run.step * count, num_steps * count))
+    # In float16, the gradient scaler waits for the GPU in every step anyway.
+    read_every = STEPS_PER_READING if device.type == "cuda" and not run.scaler.is_enabled() else 1
+    read = partial(_read, run, unread, diagnostics, label, checkpoints.folder, report_step)
+    with Progress(label, num_steps, "steps", done=run.step, is_shown=rank() == 0) as progress:
         progress.describe_health = run.describe_health
-        while group:
-            rate = run.learning_rate()
-            for parameters in run.optimizer.param_groups:
-                parameters["lr"] = rate * parameters.get("share", 1.0)
-            _prepare_step(run, seed)
+        while run.step < num_steps:
             is_last = run.step + 1 == num_steps
             is_validated = is_last or (run.step + 1) % schedule.validate_every == 0
-            step_info = {"label": label, "step": run.step, "learning_rate": rate}
-            # Prefetch only during the step itself: task hooks and validation read the same stores,
-            # which are not thread-safe.
-            upcoming = prefetcher.submit(next, groups, None)
-            started = time.monotonic()
-            with ExitStack() as hooks:
-                features, *embeddings = (
-                    hooks.enter_context(captured_outputs(module, is_validated))
-                    for module in (getattr(task.model, "backbone", None), *task.projection_heads())
-                )
-                values = take_step(run, network, group, device, step_info, checkpoints.folder)
-            computed = time.monotonic()
-            wait([upcoming])
-            waited_seconds = time.monotonic() - computed
-            task.after_step()
-            step_seconds = time.monotonic() - started
-            run.step += 1
-            run.latest_losses.append(values["loss"])
-            run.add(values | {"learning_rate": rate})
-            measured = diagnostics.add(Step(step_seconds, waited_seconds, run.grad_norm))
-            if report_step:
-                report_step(run.step, {"loss": values["loss"], "learning_rate": rate} | measured)
+            try:
+                _prepare_step(run, seed)
+                with monitored_outputs(task, is_validated) as (features, *embeddings):
+                    unread.append(take_step(run, network, itertools.islice(inputs, count), device))
+                run.step += 1
+                task.after_step()
+            except Exception:
+                # The cause may be an earlier step that was not finite.
+                if unread and not is_distributed():
+                    read()
+                raise
+            if not (is_validated or len(unread) == read_every or run.step in kept_steps):
+                continue
+            read()
+            if is_last:
+                inputs.close()  # End the loader's workers.
 
             if is_validated:
                 # Batch norm's running statistics differ between processes; use those of rank 0.
@@ -351,8 +344,34 @@ def train(
                     checkpoints.save(run.state())
                     log.info("%s %d", CHECKPOINT_SAVED, run.step)
                 saved = time.monotonic()
-            progress.advance()
-            group = upcoming.result()
+            progress.reach(run.step)
+            diagnostics.restart()
+
+
+def _read(
+    run: Run,
+    unread: list[StepResult],
+    diagnostics: Diagnostics,
+    label: str,
+    folder: Path,
+    report_step: Callable[[int, Mapping[str, float]], None] | None,
+) -> None:
+    """Wait for the `unread` steps and log them; raise `non_finite_error` in all processes."""
+    readings = read_steps(unread)
+    measured = diagnostics.read([reading.grad_norm for reading in readings])
+    steps = zip(unread, readings, measured, strict=True)
+    for step, (result, reading, values) in enumerate(steps, start=run.step - len(unread)):
+        loss, logged = reading.means["loss"], {"learning_rate": result.learning_rate}
+        if not math.isfinite(loss) or reading.not_finite:
+            failed = {*reading.not_finite}
+            names = [name for name, weight in run.task.named_parameters() if weight in failed]
+            facts = {"label": label, "step": step, **logged}
+            raise non_finite_error(loss, names, result.videos, facts, folder, run.recipe.precision)
+        run.latest_losses.append(loss)
+        run.add(reading.means | logged)
+        if report_step:
+            report_step(step + 1, {"loss": loss} | logged | values)
+    unread.clear()
 
 
 @torch.no_grad()
@@ -376,117 +395,58 @@ def recompute_statistics(
         run.best_state = task.model.state_dict()
 
 
-@contextmanager
-def _prefetching_thread(device: torch.device) -> Iterator[ThreadPoolExecutor]:
-    """Yield a thread that prefetches batches.
-
-    After Ctrl-C or the death of a loader worker the thread may hang, so it is then not joined.
-    """
-    settings = torch.get_num_threads(), device
-    thread = ThreadPoolExecutor(1, initializer=_share_settings, initargs=settings)
-    try:
-        yield thread
-    finally:
-        error = sys.exception()
-        thread.shutdown(wait=not (isinstance(error, KeyboardInterrupt) or is_dead_worker(error)))
-
-
-def _share_settings(num_threads: int, device: torch.device) -> None:
-    """Apply the main thread's torch thread count and CUDA device to a new thread."""
-    torch.set_num_threads(num_threads)
-    # New threads default to the first GPU, as does "cuda" without an index.
-    if device.type == "cuda" and device.index is not None:
-        torch.cuda.set_device(device)
-
-
-class _MicroBatchResult(NamedTuple):
-    """A micro-batch of a step."""
-
-    share: float  # The micro-batch's fraction of the step's samples, over all processes.
-    outputs: dict[str, Tensor]  # The loss and the logged scalars, detached.
-
-
-class _StepSummary(NamedTuple):
-    means: dict[str, float]  # Means of the loss and of the logged scalars.
-    grad_norm: float
-    has_overflowed: bool  # whether a gradient is not finite
-
-
 def take_step(
-    run: Run,
-    network: nn.Module,
-    batches: Sequence[Batch],
-    device: torch.device,
-    facts: Mapping[str, object],
-    folder: Path,
-) -> dict[str, float]:
-    """Take one optimiser step and return the mean loss and logged scalars over its samples.
+    run: Run, network: nn.Module, batches: Iterable[Batch], device: torch.device
+) -> StepResult:
+    """Start an optimiser step on `grad_accum_steps` batches, without waiting for a GPU.
 
     `network` is the run's task, wrapped by `data_parallel`. Accumulating over batches and processes
-    of any size gives the gradient of one large batch, provided that the loss is a mean over samples
-    and there is no batch norm.
-
-    If the loss or a gradient is not finite, all processes raise `non_finite_error` (with `facts`
-    and `folder`) before the weights change. In float16, an overflowing gradient only skips the
-    step and halves the loss scale, down to 1.
+    gives the gradient of one large batch, provided that the loss is a mean over samples and there
+    is no batch norm.
     """
-    task, optimizer, recipe = run.task, run.optimizer, run.recipe
-    videos = [video_id for batch in batches for video_id in batch["video_id"]]
-    num_samples = float(summed(torch.tensor([len(videos)], dtype=torch.float64)))
+    optimizer, recipe, scaler = run.optimizer, run.recipe, run.scaler
+    rate = run.learning_rate()
+    for group in optimizer.param_groups:
+        group["lr"] = rate * group.get("share", 1.0)
     optimizer.zero_grad(set_to_none=True)
-    parts = _accumulate_gradients(run, network, batches, num_samples, device)
-    run.scaler.unscale_(optimizer)
-    values, run.grad_norm, has_overflowed = _summarise_step(parts, optimizer, device)
-    if not math.isfinite(values["loss"]) or (has_overflowed and run.scaler.get_scale() <= 1):
-        raise non_finite_error(values["loss"], task, videos, facts, folder, recipe.precision)
+    videos, parts = list[str](), list[tuple[int, dict[str, Tensor]]]()
+    for batch in batches:
+        videos += batch["video_id"]
+        is_last = len(parts) == (recipe.grad_accum_steps - 1) * run.num_micro_batches
+        parts += _accumulate_gradients(run, network, batch, is_last, device)
+    scaler.unscale_(optimizer)
+    optimised = (weight for group in optimizer.param_groups for weight in group["params"])
+    weights = [weight for weight in optimised if weight.grad is not None]
+    gradients = [w.grad.to_dense() if w.grad.is_sparse else w.grad for w in weights]
+    norms = torch.zeros(0, device=device)
+    if gradients:
+        norms = torch.stack(torch._foreach_norm(gradients))
     if recipe.clip_grad_norm is not None:
-        nn.utils.clip_grad_norm_(task.parameters(), recipe.clip_grad_norm)
-    run.scaler.step(optimizer)
-    run.scaler.update()
-    return values
+        nn.utils.clip_grads_with_norm_(weights, recipe.clip_grad_norm, norms.norm())
+    may_overflow = scaler.get_scale() > 1
+    scaler.step(optimizer)
+    scaler.update()
+    return StepResult(videos, rate, parts, weights, norms, may_overflow)
 
 
 def _accumulate_gradients(
-    run: Run, network: nn.Module, batches: Sequence[Batch], num_samples: float, device: torch.device
-) -> list[_MicroBatchResult]:
-    """Run the forward and backward pass of each micro-batch."""
-    parts = []
+    run: Run, network: nn.Module, batch: Batch, is_last: bool, device: torch.device
+) -> Iterator[tuple[int, dict[str, Tensor]]]:
+    """Run each micro-batch's forward and backward pass; yield its size and logged scalars."""
+    batch_size = float(summed(torch.tensor([len(batch["video_id"])], dtype=torch.float64)))
     is_compiled_and_recomputed = run.is_recomputed and is_compilation_enabled()
-    for number, batch in enumerate(_micro_batches(run, batches, device), start=1):
-        share = len(batch["video_id"]) / num_samples
-        with accumulating(network, is_last=number == len(batches) * run.num_micro_batches):
+    for number, part in enumerate(_micro_batches(run, [batch], device), start=1):
+        num_videos = len(part["video_id"])
+        share = num_videos / (batch_size * run.recipe.grad_accum_steps)
+        with accumulating(network, is_last and number == run.num_micro_batches):
             with arithmetic(run.recipe.precision, device):
-                outputs = network(batch)
-            parts.append(
-                _MicroBatchResult(share, {name: value.detach() for name, value in outputs.items()})
-            )
+                outputs = network(part)
+            # Copy the scalars, since a task may log a buffer that it changes later.
+            scalars = {name: value.detach().clone() for name, value in outputs.items()}
             with preserved_statistics(run.task) if is_compiled_and_recomputed else nullcontext():
                 # Multiply by the number of processes, since DDP averages their gradients.
                 run.scaler.scale(outputs["loss"] * (share * num_processes())).backward()
-    return parts
-
-
-def _summarise_step(
-    parts: Sequence[_MicroBatchResult], optimizer: Optimizer, device: torch.device
-) -> _StepSummary:
-    optimised = (value for group in optimizer.param_groups for value in group["params"])
-    gradients = [value.grad for value in optimised if value.grad is not None]
-    # A sum is finite only if every entry is.
-    sums = [gradient.sum() for gradient in gradients]
-    norm = nn.utils.get_total_norm([gradient.to_dense() for gradient in gradients])
-    scalars = [value for part in parts for value in part.outputs.values()]
-    numbers = iter(_on_host([norm, *scalars, *sums], device))
-    grad_norm = next(numbers)
-    means = weighted_means(
-        [(share, {name: next(numbers) for name in outputs}) for share, outputs in parts]
-    )
-    return _StepSummary(means, grad_norm, has_overflowed=not all(map(math.isfinite, numbers)))
-
-
-def _on_host(scalars: Sequence[Tensor], device: torch.device) -> list[float]:
-    """Copy scalar tensors to the host in one transfer, since each transfer waits for the GPU."""
-    dtype = torch.float32 if device.type == "mps" else torch.float64
-    return torch.stack([scalar.to(device, dtype).reshape(()) for scalar in scalars]).tolist()
+        yield num_videos, scalars
 
 
 def _micro_batches(run: Run, batches: Iterable[Batch], device: torch.device) -> Iterator[Batch]:
@@ -499,22 +459,6 @@ def _micro_batches(run: Run, batches: Iterable[Batch], device: torch.device) -> 
         yield from parts
 
 
-def on_device(batch: Batch, device: torch.device) -> dict[str, Any]:
-    # An asynchronous copy to MPS may read its source after it was freed (pytorch#189690).
-    is_cuda = device.type == "cuda"
-    return {
-        key: value.to(device, non_blocking=is_cuda) if isinstance(value, Tensor) else value
-        for key, value in batch.items()
-    }
-
-
-def in_groups(batches: Iterable[Batch], size: int) -> Iterator[list[Batch]]:
-    """Yield lists of `size` batches; the last may be shorter."""
-    remaining = iter(batches)
-    while group := list(itertools.islice(remaining, size)):
-        yield group
-
-
 # Not inference mode: a layer may cache a tensor and use it later in training.
 @torch.no_grad()
 def mean_score(task: Task, videos: Iterable[Batch], device: torch.device) -> float:
@@ -523,12 +467,24 @@ def mean_score(task: Task, videos: Iterable[Batch], device: torch.device) -> flo
     Each process may pass any number of the videos, including none.
     """
     task.eval()
-    batches = (on_device(default_collate([item]), device) for item in videos)
-    scores = [task.score(batch).flatten() for batch in batches]
+    scores = [task.score(batch).flatten() for batch in _scored_batches(task, videos, device)]
     values = torch.cat(scores).cpu().double() if scores else torch.zeros(0)
     local_sums = torch.tensor([float(values.sum()), len(values)], dtype=torch.float64)
     total, count = summed(local_sums).tolist()
     return float(total / count)
+
+
+def _scored_batches(task: Task, videos: Iterable[Batch], device: torch.device) -> Iterator[Batch]:
+    """Collate videos into full batches on a GPU, and one by one elsewhere."""
+    remaining = iter(videos)
+    for first in remaining:
+        size = 1
+        if device.type == "cuda" and not task.scores_single_videos:
+            clips = first[task.modality]
+            # Half of a full batch leaves room for a teacher's clips and the optimiser's state.
+            size = full_batch_size(task.model.backbone, clips) // (2 * len(clips))
+        others = itertools.islice(remaining, max(0, size - 1))
+        yield on_device(default_collate([first, *others]), device)
 
 
 def _begin(run: Run, checkpoints: CheckpointFolder, label: str) -> None:

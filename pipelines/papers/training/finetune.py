@@ -8,7 +8,6 @@ that of MARS: cross-entropy plus the weighted MSE between RGB and flow features.
 import os
 from pathlib import Path
 
-from pipelines.features.clips.colour import ClipColours
 from pipelines.io.command import run
 from pipelines.models import heads
 from pipelines.models.backbones import NUM_CHANNELS
@@ -21,7 +20,6 @@ from pipelines.papers.training.monitors import weight_change
 from pipelines.papers.training.probe_head import fit_head
 from pipelines.papers.training.tasks import Classification, Mars
 from pipelines.papers.training.trainer import ClipTrainingArguments, prepare, train_on_clips
-from pipelines.settings.clips import ClipConfig
 from pipelines.settings.training import REGRESSION, FinetuningRecipe, LabelsConfig, TransferRecipe
 from pipelines.video.datasets.labelled_videos import read_labelled_videos
 
@@ -68,7 +66,7 @@ def main(args: Finetune) -> None:
     )
     model = starting_model(args.backbone, args.init_from, len(videos.classes), recipe, args.seed)
     if recipe.trainable == REGRESSION:
-        row = fit_head(model, source, args.clips, videos.train, videos.label)
+        row = fit_head(model, recipe.precision, source, args.clips, videos.train, videos.label)
         notes = {"num_videos": str(len(videos.train))}
         meta = ModelMeta(args.backbone, "rgb", model.num_classes, 0.0, videos.classes, notes)
         write_history(args.history, [row], args.stamp())
@@ -76,7 +74,7 @@ def main(args: Finetune) -> None:
         return
     if recipe.adapter_rank:
         heads.add_adapters(model, recipe.adapter_rank, args.seed)
-    task = _task(model, args.teacher, recipe, args.clips)
+    task = _task(model, args.teacher, recipe)
     training_data = videos.train, videos.validation, videos.of_clip
     measures = {}
     if isinstance(model.backbone, OwnBackbone) and model.frozen < {*model.backbone.stage_names}:
@@ -87,6 +85,7 @@ def main(args: Finetune) -> None:
         source,
         task,
         *training_data,
+        colour=recipe.colour,
         classes=videos.classes,
         measures=measures,
         precise_bn_batches=recipe.precise_bn_batches,
@@ -94,17 +93,12 @@ def main(args: Finetune) -> None:
 
 
 def _task(
-    model: heads.Classifier, teacher: Path | None, recipe: FinetuningRecipe, clips: ClipConfig
+    model: heads.Classifier, teacher: Path | None, recipe: FinetuningRecipe
 ) -> Classification:
-    colours = None
-    if recipe.colour is not None:
-        colours = ClipColours(recipe.colour, clips.rgb_mean, clips.rgb_std)
     if teacher is None:
-        return Classification(model, "rgb", colours, recipe.validation_score)
+        return Classification(model, "rgb", recipe.validation_score)
     motion, _ = load_classifier(teacher, "train_teacher")
-    return Mars(
-        model, motion.backbone, recipe.distillation_weight, colours, recipe.validation_score
-    )
+    return Mars(model, motion.backbone, recipe.distillation_weight, recipe.validation_score)
 
 
 if __name__ == "__main__":

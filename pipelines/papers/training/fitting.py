@@ -42,11 +42,11 @@ def step_bytes(
         num_copies += 1  # Accumulated gradients.
     if is_distributed():
         num_copies += 1  # DistributedDataParallel's buckets.
-    # Prefetched clips of this step and the next take GPU memory if they are normalised on the GPU.
+    # On a GPU, this batch is still held while the next one is uploaded and augmented.
     waiting = [value for value in batch.values() if torch.is_tensor(value) and value.is_cuda]
     return (
         size_of([*task.parameters(), *task.buffers(), *batch.values()])
-        + (2 * recipe.grad_accum_steps - 1) * size_of(waiting)
+        + size_of(waiting)
         + size_of(task.model.parameters())  # A copy of the best weights so far.
         + num_copies * size_of(weight for weight in task.parameters() if weight.requires_grad)
         + peak_bytes(passes, device, recipe.precision, fit.is_recomputed)

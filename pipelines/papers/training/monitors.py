@@ -5,8 +5,8 @@ A falling loss together with a vanishing spread or rank indicates collapse.
 
 import json
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import torch
@@ -17,6 +17,7 @@ from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import PipelineError, listed
 from pipelines.models.stages import Backbone
 from pipelines.papers.training.distributed import gather_lists, gather_rows, rank
+from pipelines.papers.training.tasks import Task
 
 # Maximum number of feature vectors for the collapse monitors; a larger SVD takes seconds.
 MAX_ROWS = 1024
@@ -73,6 +74,14 @@ def captured_outputs(module: nn.Module | None, is_wanted: bool = True) -> Iterat
         yield captured
 
 
+@contextmanager
+def monitored_outputs(task: Task, is_wanted: bool) -> Iterator[list[list[Tensor]]]:
+    """Yield the `captured_outputs` of a task's backbone, and then of each projection head."""
+    modules = getattr(task.model, "backbone", None), *task.projection_heads()
+    with ExitStack() as hooks:
+        yield [hooks.enter_context(captured_outputs(module, is_wanted)) for module in modules]
+
+
 def _gathered(captured: list[Tensor]) -> Tensor | None:
     """Gather the captured rows of all processes; None if there are under two, or any NaN or inf."""
     if not captured:
@@ -110,8 +119,8 @@ def weight_change(module: nn.Module) -> Callable[[object], float]:
     return lambda task: float(torch.dist(weights(), initial))
 
 
-# Report written when a loss or gradient is NaN or infinite. The optimiser step is skipped, so
-# weights, memory banks and checkpoints are unchanged.
+# Report written when a loss or gradient is NaN or infinite. That is noticed a few steps later, but
+# always before a validation or a checkpoint.
 
 FILE_NAME = "non_finite.json"
 # Maximum number of parameters or videos named in the error message; the report lists all.
@@ -119,12 +128,12 @@ MAX_NAMED = 8
 
 
 class NonFiniteError(PipelineError):
-    """The loss or a gradient became NaN or infinite; the optimiser step was not taken."""
+    """The loss or a gradient became NaN or infinite; no checkpoint has that step."""
 
 
 def non_finite_error(
     loss: float,
-    task: nn.Module,
+    gradients: Sequence[str],
     videos: Sequence[str],
     facts: Mapping[str, object],
     folder: Path,
@@ -132,19 +141,15 @@ def non_finite_error(
 ) -> NonFiniteError:
     """Write the report `FILE_NAME` and return the error for a non-finite loss or gradient.
 
-    All processes must call this, each with its own `videos`. `facts` holds the run's label, step
-    and learning_rate.
+    All processes must call this, each with its own `videos`. `gradients` names the parameters
+    whose gradient is not finite. `facts` holds the run's label, step and learning_rate.
     """
-    text, gradients = f"loss is {loss}", []
+    text = f"loss is {loss}"
     if math.isfinite(loss):
-        named_gradients = ((name, value.grad) for name, value in task.named_parameters())
-        gradients = _not_finite((name, grad) for name, grad in named_gradients if grad is not None)
         text = f"the gradient of {listed(gradients, MAX_NAMED)} is not finite (loss {loss:.4g})"
     all_videos, path = gather_lists(list(videos)), folder / FILE_NAME
     if rank() == 0:
-        parameters = _not_finite((name, value.detach()) for name, value in task.named_parameters())
-        details = {"loss": str(loss), "parameters": parameters, "gradients": gradients}
-        content = {**facts, **details, "videos": all_videos}
+        content = {**facts, "loss": str(loss), "gradients": gradients, "videos": all_videos}
         write_bytes(path, json.dumps(content, indent=1).encode())
     # Barrier: rank 0 must finish writing before another rank's failure terminates it.
     gather_lists([])
@@ -157,10 +162,6 @@ def non_finite_error(
         )
     return NonFiniteError(
         f"{facts['label']}: {text} at step {facts['step']}, learning rate "
-        f"{facts['learning_rate']:.2g}, videos {listed(all_videos, MAX_NAMED)}; the step was not "
-        f"taken. {advice}; see {path} for details"
+        f"{facts['learning_rate']:.2g}, videos {listed(all_videos, MAX_NAMED)}; no checkpoint "
+        f"has that step. {advice}; see {path} for details"
     )
-
-
-def _not_finite(tensors: Iterable[tuple[str, Tensor]]) -> list[str]:
-    return [name for name, tensor in tensors if not bool(tensor.isfinite().all())]

@@ -13,9 +13,9 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
-from pipelines.features.clips.colour import ClipColours
 from pipelines.io.errors import ConfigError
 from pipelines.models.backbones import Backbone
+from pipelines.models.device import constant
 from pipelines.models.heads import Classifier, OrderHead
 from pipelines.models.memory import Pass
 
@@ -72,6 +72,8 @@ class Task(nn.Module):
     has_norm_groups: bool = False
     # Whether a frozen parameter may come to require a gradient during the training.
     may_release_weights: bool = False
+    # Whether `score` takes one video at a time, also on a GPU.
+    scores_single_videos: bool = False
     # The entry of a batch that holds the model's input.
     modality: str = "rgb"
     # The loss of a network that ignores its input, on the latest batch; NaN if unknown.
@@ -169,34 +171,18 @@ class Classification(Task):
     """Cross-entropy to labels or pseudo-labels, averaged over clips (MotionFit Eq. 1)."""
 
     def __init__(
-        self,
-        model: Classifier,
-        modality: str,
-        colours: ClipColours | None = None,
-        scored_by: ClassScore = "accuracy",
+        self, model: Classifier, modality: str, scored_by: ClassScore = "accuracy"
     ) -> None:
         """Wrap a classifier of `batch[modality]`, (B, R, C, T, S, S); the modality is rgb or flow.
 
-        `colours` jitters the training clips. `scored_by` selects the validation score: per-clip
-        accuracy or negative cross-entropy.
+        `scored_by` selects the validation score: per-clip accuracy or negative cross-entropy.
         """
         super().__init__()
-        self.model = model
-        self.modality = modality
-        self._colours, self._scored_by = colours, scored_by
-
-    def augmented(self, batch: Batch) -> Tensor:
-        """Return the training clips after colour jitter, shape (B, R, C, T, S, S)."""
-        clips: Tensor = batch[self.modality]
-        if self._colours is None:
-            return clips
-        index, seeds = clip_streams(batch, clips.shape[1])
-        streams = torch.stack([seeds, index], dim=1).tolist()
-        return self._colours(clips.flatten(0, 1), streams).reshape(clips.shape)
+        self.model, self.modality, self._scored_by = model, modality, scored_by
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         """Return the multi-clip loss and the top-1 accuracy over clips."""
-        logits = _per_clip(self.model, self.augmented(batch))
+        logits = _per_clip(self.model, batch[self.modality])
         accuracy = (logits.argmax(-1) == batch["label"]).float().mean()
         self.chance_loss = math.log(logits.shape[-1])
         return {"loss": multi_clip_loss(logits, batch["label"]), "top1": accuracy}
@@ -269,15 +255,14 @@ class Mars(Classification):
         student: Classifier,
         teacher: Backbone,
         alpha: float,
-        colours: ClipColours | None = None,
         scored_by: ClassScore = "accuracy",
     ) -> None:
-        super().__init__(student, "rgb", colours, scored_by)
+        super().__init__(student, "rgb", scored_by)
         self.teacher, self.alpha = FrozenTeacher(teacher, student.backbone), alpha
 
     def forward(self, batch: Batch) -> dict[str, Tensor]:
         """Return the combined loss and the top-1 accuracy over clips."""
-        student = self.model.features(self.augmented(batch).flatten(0, 1))
+        student = self.model.features(batch["rgb"].flatten(0, 1))
         logits, labels = self.model.classify(student), batch["label"].flatten()
         accuracy = (logits.argmax(-1) == labels).float().mean()
         targets = self.teacher(batch)
@@ -291,16 +276,6 @@ def _error_of_mean(targets: Tensor) -> Tensor:
     return targets.float().var(dim=0, correction=0).mean()
 
 
-def clip_streams(batch: Batch, num_clips: int) -> tuple[Tensor, Tensor]:
-    """Return each clip's video index and seed, both (B * R,), which together seed its RNG.
-
-    Consecutive seeds are safe, because NumPy hashes them into independent streams.
-    """
-    index = batch["index"].repeat_interleave(num_clips)
-    seeds = (batch["seed"][:, None] + torch.arange(num_clips).to(batch["seed"])).flatten()
-    return index, seeds
-
-
 def _per_clip(model: Callable[[Tensor], Tensor], clips: Tensor) -> Tensor:
     """Apply `model` to clips (B, R, C, T, S, S) and return (B, R, K)."""
     return model(clips.flatten(0, 1)).reshape(*clips.shape[:2], -1)
@@ -312,11 +287,6 @@ def _per_clip(model: Callable[[Tensor], Tensor], clips: Tensor) -> Tensor:
 # VCOP's code (xudejing/video-clip-order-prediction, models/vcopn.py).
 
 
-def permutations(num_clips: int) -> torch.Tensor:
-    """Return all permutations of R clips in lexicographic order, shape (R!, R)."""
-    return torch.tensor(list(itertools.permutations(range(num_clips))), dtype=torch.int64)
-
-
 def orders_of(seeds: torch.Tensor, num_clips: int) -> torch.Tensor:
     """Derive a permutation index (B,) from each sample's seed; the modulo bias is R! / 2^63."""
     return seeds % math.factorial(num_clips)
@@ -324,9 +294,9 @@ def orders_of(seeds: torch.Tensor, num_clips: int) -> torch.Tensor:
 
 def shuffled(clips: torch.Tensor, orders: torch.Tensor) -> torch.Tensor:
     """Permute each video's clips (B, R, ...) by its permutation index (B,)."""
-    indices = permutations(clips.shape[1]).to(orders.device)[orders]
+    permutations = tuple(itertools.permutations(range(clips.shape[1])))
     rows = torch.arange(len(clips), device=clips.device)[:, None]
-    return clips[rows, indices.to(clips.device)]
+    return clips[rows, constant(permutations, clips.device)[orders]]
 
 
 class ClassAndOrder(Classification):

@@ -25,14 +25,13 @@ from pipelines.io.former_outputs import FormerOutputs
 from pipelines.io.provenance import module_of
 from pipelines.models.backbones import Backbone
 from pipelines.models.device import (
-    channels_last,
     check_precision,
-    compile_backbones,
     device,
     resolve_precision,
 )
 from pipelines.models.heads import Adapter, merged
 from pipelines.models.memory import budget_gb
+from pipelines.models.preparation import prepare_network
 from pipelines.models.recomputation import recompute_activations
 from pipelines.models.weights import ModelMeta, save_model
 from pipelines.papers.training import clip_sources, distributed
@@ -54,7 +53,7 @@ from pipelines.papers.training.live_curves import TENSORBOARD, LiveCurves
 from pipelines.papers.training.optimizer import build_optimizer, in_steps, shares_by_depth
 from pipelines.papers.training.tasks import Task
 from pipelines.papers.training.training_data import Sample, Samples, data_digest
-from pipelines.settings.clips import ClipConfig
+from pipelines.settings.clips import ClipConfig, ColourConfig
 from pipelines.settings.training import KEPT_FOLDER, KEPT_NOTE, RecipeConfig, ValidationConfig
 
 # History column with `precision: auto`: the share of an interval's steps that ran in bfloat16.
@@ -64,7 +63,7 @@ BFLOAT16_SHARE = "bfloat16_share"
 def prepare(seed: int, device_name: str | None = None) -> torch.device:
     """Seed torch, set its thread count, join the process group and return the device.
 
-    cuDNN is made deterministic, which costs no speed here. The thread count comes from
+    cuDNN is made deterministic, so that resuming is exact. The thread count comes from
     OMP_NUM_THREADS (config key compute.num_threads); CPU results are bit-identical only for equal
     counts. A command whose rule requests no GPU passes "cpu", so that it doesn't wait for one.
     """
@@ -201,6 +200,7 @@ def _train(
             training.measures,
             partial(report_interval, curves) if curves else ignore_row,
             partial(report_step, curves) if curves else None,
+            kept_paths,
         )
         _check_backbone_changed(run, args)
         if training.precise_bn_batches:
@@ -217,6 +217,7 @@ def train_on_clips(
     held: Sequence[str],
     label: LabelFunction | None,
     draw: DrawStarts = random_starts,
+    colour: ColourConfig | None = None,
     **more: Any,  # noqa: ANN401 - other fields of `Training`
 ) -> None:
     """Train on clips of the videos `train`, validate on `held`, and save the model."""
@@ -229,7 +230,7 @@ def train_on_clips(
     defaults = {
         "samples": Samples([*map(sample, train)], [*map(sample, held)]),
         "batches": clip_sources.training_batches(
-            source, train, clips, label, recipe, args.seed, draw
+            source, train, clips, label, recipe, args.seed, draw, colour=colour
         ),
         "validate": clip_sources.validation_score(source, held, clips, label),
     }
@@ -277,10 +278,7 @@ def _new_run(task: Task, recipe: RecipeConfig, num_videos: int, fit: Fit) -> Run
     distributed.convert_batch_norm(task, device())
     if fit.is_recomputed:
         recompute_activations(task)
-    # A user's code may call `view`, which fails on channels-last tensors.
-    if recipe.precision != "float32" and not code_loading.allowed:
-        channels_last(task)
-    compile_backbones(task)
+    prepare_network(task, device(), recipe.precision)
     backbone = getattr(task.model, "backbone", None)
     shares = None
     if recipe.optimizer.layer_decay < 1 and isinstance(backbone, Backbone):

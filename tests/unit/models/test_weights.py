@@ -514,3 +514,21 @@ def test_a_gpu_that_cannot_be_used_is_refused(gpu, monkeypatch, capability):
 
     with pytest.raises(MissingGpuError):
         device()
+
+
+@pytest.mark.parametrize(
+    ("stamp", "expected"),
+    [
+        ({}, "float32"),
+        ({"config": '{"recipe": {"precision": "float16"}}'}, "float16"),
+        ({"config": '{"recipe": {"precision": "auto"}}', "precision": "bfloat16"}, "bfloat16"),
+        ({"config": '{"recipe": {"precision": "auto"}}', "precision": "float32"}, "float32"),
+        ({"precision": "bfloat16 and float32"}, "float32"),
+    ],
+)
+def test_a_model_knows_the_precision_of_its_training(classifier, tmp_path, stamp, expected):
+    path = tmp_path / "model.pt"
+    save_model(path, META, classifier.state_dict(), STAMP | stamp)
+
+    assert load_stored_model(path, RULE).training_precision() == expected
+    assert load_classifier(path, RULE)[0].training_precision == expected

@@ -222,13 +222,19 @@ def test_nce_stays_finite_in_float32_at_both_ends():
     assert torch.isfinite(extremes.grad).all()
 
 
+def negatives_of(form, seed, index, num_videos, num_negatives, num_clips=1):
+    item = {"rgb": torch.zeros(num_clips), "seed": seed, "index": index}
+    return draw_negatives(form, num_videos, num_negatives, item)["negatives"]
+
+
 @pytest.mark.parametrize(("num_videos", "num_negatives"), [(2, 1), (9, 8), (12000, 50)])
 def test_negatives_are_distinct_and_never_the_own_video(num_videos, num_negatives):
     rng = np.random.default_rng(num_videos)
-    seeds = torch.from_numpy(rng.integers(-(2**62), 2**62, 40))
-    index = torch.from_numpy(rng.integers(num_videos, size=40))
+    seeds = rng.integers(2**63, size=40)
+    index = rng.integers(num_videos, size=40)
 
-    found = draw_negatives("softmax", seeds, index, num_videos, num_negatives)
+    samples = zip(seeds.tolist(), index.tolist(), strict=True)
+    found = torch.cat([negatives_of("softmax", *one, num_videos, num_negatives) for one in samples])
 
     assert found.shape == (40, num_negatives)
     for row, own in zip(found.tolist(), index.tolist(), strict=True):
@@ -240,15 +246,12 @@ def test_negatives_are_distinct_and_never_the_own_video(num_videos, num_negative
 
 @pytest.mark.parametrize("form", ["softmax", "nce"])
 def test_negatives_depend_on_their_own_sample_alone(form):
-    # Equal on one and two processes: a batch may be cut anywhere.
-    draw = functools.partial(draw_negatives, form)
-    seeds, index = torch.tensor([5, 6, -7, 5]), torch.tensor([1, 1, 3, 0])
+    draw = functools.partial(negatives_of, form, num_videos=30, num_negatives=8)
 
-    whole = draw(seeds, index, 30, 8)
-    halves = torch.cat([draw(seeds[:1], index[:1], 30, 8), draw(seeds[1:], index[1:], 30, 8)])
+    rows = torch.cat([draw(5, 1), draw(6, 1), draw(2**63 - 1, 3), draw(5, 0)])
 
-    assert torch.equal(whole, halves)
-    assert len({tuple(row) for row in whole.tolist()}) == 4
+    assert torch.equal(draw(5, 1, num_clips=2), rows[:2])
+    assert len({tuple(row) for row in rows.tolist()}) == 4
 
 
 def loss_of(embeddings, bank, clusters, index, num_neighbours, temperature=TAU):

@@ -29,25 +29,24 @@ class Flat(nn.Module):
         return self.fc(clips.flatten(1)[:, :2])
 
 
-def task(embed_videos=None, colours=None):
-    return BankTask(BankOptions(), Flat(), MemoryBank(LETTERS, 2, 0.5, 0), colours, embed_videos)
+def task(embed_videos=None):
+    return BankTask(BankOptions(), Flat(), MemoryBank(LETTERS, 2, 0.5, 0), embed_videos)
 
 
-def batch(points, index, seeds):
+def batch(points, index):
     """One clip per point (B, R, 2)."""
     clips = torch.tensor(points)[:, :, None, None, None, :]
-    return {"rgb": clips, "index": torch.tensor(index), "seed": torch.tensor(seeds)}
+    return {"rgb": clips, "index": torch.tensor(index)}
 
 
 def test_embeddings_are_unit_outputs_by_clip():
     points = [[[3.0, 4.0], [0.0, 2.0]], [[-1.0, 0.0], [1.0, 1.0]]]
 
-    found, index, seeds = task().embed(batch(points, [2, 0], [10, 20]))
+    found, index = task().embed(batch(points, [2, 0]))
 
     expected = functional.normalize(torch.tensor([[3.0, 4], [0, 2], [-1, 0], [1, 1]]), dim=1)
     assert torch.allclose(found, expected)
     assert index.tolist() == [2, 2, 0, 0]
-    assert seeds.tolist() == [10, 11, 20, 21]
     assert found.requires_grad
 
 
@@ -56,14 +55,14 @@ def test_the_bank_follows_all_clips_of_a_step():
     points = [[[1.0, 0.0]], [[0.0, 1.0]]]
 
     # Accumulated gradients: two batches are one step.
-    learner.embed(batch(points, [0, 1], [0, 0]))
-    learner.embed(batch(points[:1], [1], [0]))
+    learner.embed(batch(points, [0, 1]))
+    learner.embed(batch(points[:1], [1]))
     learner.after_step()
 
     expected.update(torch.tensor([0, 1, 1]), torch.tensor([[1.0, 0], [0, 1], [1, 0]]))
     assert torch.equal(learner.bank.rows, expected.rows)
     before = learner.bank.rows[:2].clone()
-    learner.embed(batch(points[:1], [2], [0]))
+    learner.embed(batch(points[:1], [2]))
     learner.after_step()
     assert torch.equal(learner.bank.rows[:2], before)
 

@@ -2,18 +2,17 @@ import pytest
 import torch
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from torch import nn
 from torch.nn import functional
 
 from pipelines.models.backbones import build_backbone, initialise_weights
+from pipelines.papers.pretraining import pretrain_modist
 from pipelines.papers.pretraining.momentum_contrast import (
     EMPTY,
     Embedder,
     MemoryQueue,
-    follow,
-    forward_in_groups,
-    forward_shuffled,
+    update_momentum,
 )
+from pipelines.papers.pretraining.pretrain_modist import Pathway
 
 WIDTH = 3
 BATCHES = st.lists(st.lists(st.integers(0, 5), min_size=1, max_size=9), max_size=8)
@@ -118,59 +117,40 @@ def test_the_move_has_the_bits_of_one_parameter_after_the_other():
         for behind, ahead in zip(expected, online.parameters(), strict=True):
             behind.mul_(0.99).add_(ahead, alpha=1 - 0.99)
 
-    follow(slow, online, 0.99)
+    update_momentum(slow, online, 0.99)
 
     assert all(map(torch.equal, slow.parameters(), expected, strict=True))
 
 
-ROWS = torch.randn(8, 3, generator=torch.Generator().manual_seed(0))
-
-EVERYTHING = slice(0, 8)
-
-
-def normalised(rows: torch.Tensor) -> torch.Tensor:
-    """BatchNorm in training, written out."""
-    return (rows - rows.mean(0)) / (rows.var(0, unbiased=False) + 1e-5).sqrt()
+KEYS = torch.randn(8, 1, 4, 16, 16, generator=torch.Generator().manual_seed(0))
+ORDER = torch.tensor([5, 2, 7, 0, 1, 6, 4, 3])
 
 
-def alone(rows: torch.Tensor) -> torch.Tensor:
-    return rows
+def pathway_in_groups(group_size: int) -> Pathway:
+    embedder = tiny_embedder()
+    embedder.normalise_in_groups(group_size)
+    return Pathway(embedder, 4).train()
 
 
-def test_each_group_has_statistics_of_its_own():
-    found = forward_in_groups(nn.BatchNorm1d(3), ROWS, 4)
+@pytest.mark.parametrize("part_size", [4, 8])
+def test_a_shuffled_clip_shares_statistics_with_its_group_and_comes_back_in_place(part_size):
+    found = pathway_in_groups(4).keys(KEYS, ORDER, part_size)
 
-    expected = torch.cat([normalised(ROWS[i : i + 2]) for i in range(0, 8, 2)])
-    torch.testing.assert_close(found, expected)
-    torch.testing.assert_close(forward_in_groups(nn.BatchNorm1d(3), ROWS, 1), normalised(ROWS))
-
-
-def test_a_shuffled_clip_shares_statistics_with_its_group_and_comes_back_in_place():
-    order = torch.tensor([5, 2, 7, 0, 1, 6, 4, 3])
-
-    found = forward_shuffled(nn.BatchNorm1d(3), ROWS, 2, order, EVERYTHING, alone)
-
-    for group in (order[:4], order[4:]):
-        torch.testing.assert_close(found[group], normalised(ROWS[group]))
+    for group in ORDER.split(4):
+        torch.testing.assert_close(found[group], tiny_embedder().train()(KEYS[group]))
 
 
-def test_two_processes_give_the_rows_of_one_with_as_many_groups():
-    order = torch.randperm(8, generator=torch.Generator().manual_seed(1))
-    expected = forward_shuffled(nn.BatchNorm1d(3), ROWS, 4, order, EVERYTHING, alone)
-    # What each process holds when it gathers: its clips first, its embeddings then.
-    parts = [
-        forward_in_groups(nn.BatchNorm1d(3), ROWS[order[own]], 2)
-        for own in (slice(0, 4), slice(4, 8))
-    ]
+@pytest.mark.parametrize("rank", [0, 1])
+def test_two_processes_give_the_rows_of_one_with_as_many_groups(monkeypatch, rank):
+    expected, own = pathway_in_groups(2).keys(KEYS, ORDER, 8), slice(4 * rank, 4 * rank + 4)
 
-    for rank in (0, 1):
-        held = iter([ROWS, torch.cat(parts)])
-        found = forward_shuffled(
-            nn.BatchNorm1d(3),
-            ROWS[4 * rank : 4 * rank + 4],
-            2,
-            order,
-            slice(4 * rank, 4 * rank + 4),
-            lambda rows, held=held: next(held),
-        )
-        torch.testing.assert_close(found, expected[4 * rank : 4 * rank + 4])
+    def gather_rows(rows):
+        """Add the other process's clips, or its shuffled embeddings."""
+        everything = (KEYS if rows.ndim == KEYS.ndim else expected[ORDER]).clone()
+        everything[own] = rows
+        return everything
+
+    monkeypatch.setattr(pretrain_modist, "gather_rows", gather_rows)
+    monkeypatch.setattr(pretrain_modist, "local_slice", lambda count: own)
+
+    torch.testing.assert_close(pathway_in_groups(2).keys(KEYS[own], ORDER, 4), expected[own])

@@ -12,6 +12,7 @@ import zlib
 import numpy as np
 import pytest
 import torch
+from torch.utils.data import default_collate
 
 from pipelines.io.errors import ConfigError
 from pipelines.models.backbones import build_backbone
@@ -21,6 +22,7 @@ from pipelines.papers.pretraining.import_weights import KEY_MAPS, load_file, loa
 from pipelines.papers.pretraining.pretrain_mosi import MotionClassification, PseudoMotion
 from pipelines.settings.clips import ClipConfig
 from pipelines.settings.pretraining import PseudoMotionConfig
+from tests.literal_mosi import generated
 
 SEED = 7
 # The mean of each eighth of the pooled features.
@@ -101,7 +103,7 @@ def test_a_stored_network_is_not_imported_with_another_stride(tmp_path):
 def test_mosis_clips_are_the_authors_bit_for_bit():
     motion, image = pseudo_motion(320, 112, 16)
 
-    clips, labels = motion.generate(image, [SEED])
+    clips, labels = generated(motion, image, [SEED])
 
     assert checksums(clips) == MOSI_CLIPS
     assert labels.tolist() == [*range(9)]
@@ -115,9 +117,9 @@ def test_mosis_loss_and_gradient_are_the_authors():
     load_weights(model.backbone, "r2d3d-18", state, "mosi")
     for name, parameter in model.fc.named_parameters():
         parameter.data = weight(f"out_joint.{name}", parameter.shape)
-    batch = {"image": image, "seed": torch.tensor([SEED]), "index": torch.tensor([0])}
+    batch = motion(default_collate([{"image": image[0]} | motion.draw({"seed": SEED, "index": 0})]))
 
-    loss = MotionClassification(model, motion).train()(batch)["loss"]
+    loss = MotionClassification(model).train()(batch)["loss"]
     loss.backward()
 
     assert loss.item() == pytest.approx(MOSI_LOSS, rel=1e-4)

@@ -7,7 +7,6 @@ from pipelines.models.weights import load_classifier, load_stored_model
 from pipelines.papers.pretraining import pretrain_clip_order
 from pipelines.papers.pretraining.pretrain_clip_order import ClipOrder
 from pipelines.papers.training.history_store import read_history
-from pipelines.papers.training.tasks import permutations
 
 
 @pytest.fixture
@@ -57,7 +56,7 @@ def test_loss_is_that_of_clips_in_the_drawn_order():
     task, batch = make_task(), make_batch()
     orders = torch.tensor([3, 5])  # 3 and 11 modulo 3!
     rows = []
-    for clips, order in zip(batch["rgb"], permutations(3)[orders], strict=True):
+    for clips, order in zip(batch["rgb"], ([1, 2, 0], [2, 1, 0]), strict=True):
         rows.append(task.model.features(clips[order]))
     logits = task.head(torch.stack(rows))
 

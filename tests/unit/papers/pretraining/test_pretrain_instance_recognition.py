@@ -5,6 +5,7 @@ import pytest
 import torch
 from torch import nn
 from torch.nn import functional
+from torch.utils.data import default_collate
 
 from pipelines.features.clips.clip_dataset import ClipDataset, ViewDataset
 from pipelines.models.weights import load_classifier, load_stored_model
@@ -125,15 +126,18 @@ def task(form="softmax", num_negatives=5):
 @pytest.mark.parametrize("form", LOSSES)
 def test_the_loss_is_that_of_each_clip_and_its_own_negatives(form):
     learner = task(form)
+    items = [{name: values[video] for name, values in BATCH.items()} for video in range(3)]
+    items = [item | {name: int(item[name]) for name in ("index", "seed")} for item in items]
+    batch = default_collate([item | draw_negatives(form, 8, 5, item) for item in items])
 
-    found = learner(BATCH)
+    found = learner(batch)
 
     losses, rows = [], learner.bank.rows
     for video, clip in itertools.product(range(3), range(2)):
-        index, seed = BATCH["index"][video : video + 1], BATCH["seed"][video : video + 1] + clip
+        index = BATCH["index"][video]
         output = learner.model(BATCH["rgb"][video, clip : clip + 1])
         embedding = functional.normalize(output, dim=1)[0]
-        others = [embedding @ rows[row] for row in draw_negatives(form, seed, index, 8, 5)[0]]
+        others = [embedding @ rows[row] for row in batch["negatives"][video, clip]]
         positive = embedding @ rows[int(index)]
         losses.append(LOSSES[form](positive[None], torch.stack(others)[None], 0.07, 8))
     assert float(found["loss"].detach()) == pytest.approx(

@@ -17,7 +17,6 @@ from pipelines.papers.pretraining.pretrain_modist import MotionDistillation, tak
 from pipelines.papers.training import trainer
 from pipelines.papers.training.fitting import Fit
 from pipelines.papers.training.history_store import read_history
-from pipelines.settings.clips import ClipConfig
 from pipelines.settings.pretraining import ModistOptions, MotionOptions, SourceSubset
 from tests.tiny_dataset import NUM_FRAMES, RECIPE, SIZE, TEST, TRAIN
 
@@ -139,7 +138,6 @@ def test_wrong_use_is_told_before_training(train, tmp_path, options, changes, me
 
 
 ALL = ("visual", "motion", "distillation")
-CLIPS = ClipConfig(rgb_mean=(0.45,) * 3, rgb_std=(0.225,) * 3)
 
 
 def tiny_backbone(channels: int, seed: int, has_norm: bool = True) -> Backbone:
@@ -155,7 +153,7 @@ def task(has_norm=True, num_groups=1):
         queue_size=10, momentum=0.9, num_groups=num_groups, motion=MotionOptions(copies=1)
     )
     motion = Embedder(tiny_backbone(1, 1, has_norm), 4, 1)
-    return MotionDistillation(model, Embedder(model.backbone, 4, 0), motion, options, CLIPS)
+    return MotionDistillation(model, Embedder(model.backbone, 4, 0), motion, options, batch_size=4)
 
 
 def batch_of(step: int, size: int = 4, num_videos: int = 6) -> dict:
@@ -165,7 +163,7 @@ def batch_of(step: int, size: int = 4, num_videos: int = 6) -> dict:
         "video_id": [f"video{i}" for i in index.tolist()],
         "index": index,
         "seed": torch.randint(2**40, (size,), generator=generator),
-        "rgb": torch.randint(0, 256, (size, 2, 3, 4, 9, 9), generator=generator).byte(),
+        "rgb": torch.randn(size, 2, 3, 4, 9, 9, generator=generator),
         "motion": torch.rand(size, 2, 1, 5, 8, 8, generator=generator),
     }
 
@@ -193,7 +191,7 @@ def test_the_loss_is_that_of_the_written_out_steps():
     found = learner(batch)
 
     pathways = {}
-    for name, clips in [("visual", learner._rgb(batch)), ("motion", learner._maps(batch))]:
+    for name, clips in [("visual", batch["rgb"]), ("motion", batch["motion"])]:
         pathway = getattr(learner, name)
         query, key = pathway.online(clips[:, 0]), pathway.slow(clips[:, 1])
         same = batch["index"][:, None] == pathway.memory.video_index[None]
@@ -204,6 +202,18 @@ def test_the_loss_is_that_of_the_written_out_steps():
         torch.testing.assert_close(found[name], value)
     torch.testing.assert_close(found["loss"], sum(expected.values()))
     assert float(found["loss"].detach()) > 0.1
+
+
+def test_keys_are_normalised_in_groups_by_seed_and_queries_in_place():
+    learner, plain = task(num_groups=2).train(), task().visual.online.train()
+    batch = batch_of(0) | {"seed": torch.tensor([9, 1, 7, 3])}
+
+    (part,) = learner.micro_batches(batch, 1)
+
+    for group in ([1, 3], [2, 0]):
+        torch.testing.assert_close(part["rgb_keys"][group], plain(batch["rgb"][group, 1]))
+    queries = torch.cat([plain(group) for group in batch["rgb"][:, 0].split(2)])
+    torch.testing.assert_close(learner.visual.online(part["rgb"]), queries)
 
 
 def num_filled(pathway):
@@ -228,7 +238,7 @@ def test_keys_enter_the_memory_after_the_step_with_their_videos():
 def test_score_asks_whether_the_key_is_nearer_than_every_row():
     learner = task().eval()
     batch = batch_of(0)
-    rgb = learner._rgb(batch)
+    rgb = batch["rgb"]
     query, key = learner.visual.online(rgb[:, 0]), learner.visual.slow(rgb[:, 1])
     assert learner.score(batch).tolist() == [1.0] * 4
 

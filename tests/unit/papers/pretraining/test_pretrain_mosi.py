@@ -20,14 +20,13 @@ from pipelines.papers.pretraining.pretrain_mosi import (
     crop_positions,
     draw_starts,
     label_pool,
-    sample_seeds,
     source_side,
 )
 from pipelines.papers.training.history_store import read_history
 from pipelines.settings.clips import ClipConfig, ColourConfig
 from pipelines.settings.pretraining import PseudoMotionConfig
 from pipelines.video.frame_store import FrameStore
-from tests.literal_mosi import literal_clips
+from tests.literal_mosi import generated, literal_clips
 from tests.shards import write_frame_shard
 from tests.tiny_dataset import CLIPS
 
@@ -110,38 +109,34 @@ MASKED = PseudoMotionConfig(1, "xy", 16, None, (0.5, 0.9), True, False, False, "
 STRONG = ColourConfig(0.5, 0.5, 0.5, 0.25, 1.0, 0.3, True)
 
 
-@pytest.fixture
-def task():
-    motion = PseudoMotion(MASKED, SHORT, STRONG)
-    return MotionClassification(build_classifier("r2plus1d-tiny", 3, 5, 0.0, 0), motion)
-
-
-def batch(seeds=(3, 2**63 - 1), indices=(0, 1)):
-    pictures = np.random.default_rng(0).integers(0, 256, (len(seeds), 1, 3, 16, 16), np.uint8)
-    return {
-        "image": torch.from_numpy(pictures),
-        "seed": torch.tensor(seeds),
-        "index": torch.tensor(indices),
-        "video_id": [f"v{index}" for index in indices],
-    }
-
-
 @pytest.mark.slow
-def test_the_loss_is_the_mean_over_all_sequences(task):
-    task.eval()
-    clips, labels = task.motion.generate(batch()["image"], sample_seeds(batch()))
+def test_the_loss_is_the_mean_over_all_sequences():
+    task = MotionClassification(build_classifier("r2plus1d-tiny", 3, 5, 0.0, 0)).eval()
+    clips, labels = generated(PseudoMotion(MASKED, SHORT, STRONG), sources(2, 16), SEEDS[:2])
     log_share = task.model(clips).log_softmax(-1)
     losses = [-log_share[row, label].item() for row, label in enumerate(labels.tolist())]
 
-    found = task(batch())
+    found = task({"rgb": clips.unflatten(0, (2, 5)), "label": labels.view(2, 5)})
 
     assert found["loss"].item() == pytest.approx(np.mean(losses), rel=1e-5)
     assert len(losses) == 10
 
 
 def test_videos_that_share_a_seed_differ():
-    assert len(set(sample_seeds(batch(seeds=(4, 4))))) == 2
-    assert sample_seeds(batch()) == [3, 2**63 - 1 + (1 << 64)]
+    motion = PseudoMotion(MASKED, SHORT, STRONG)
+
+    first, second = (motion.draw({"seed": 4, "index": index}) for index in (0, 1))
+
+    for name in ("positions", "masks", "colours"):
+        assert not torch.equal(first[name], second[name])
+
+
+def test_a_single_item_gets_the_clips_of_a_batch():
+    motion, image = PseudoMotion(MASKED, SHORT, STRONG), sources(1, 16)
+
+    item = motion({"image": image[0]} | motion.draw({"seed": 4, "index": 0}))
+
+    assert torch.equal(item["rgb"], generated(motion, image, [4])[0])
 
 
 PAPER = PseudoMotionConfig()
@@ -233,7 +228,7 @@ def test_block_matching_on_photographs_recovers_every_label(name, axes, granular
         clips=clips, axes=axes, granularity=granularity, source_px=56, mask_ratio=None
     )
 
-    found, labels = motion.generate(photograph(name, 56)[None, None], [3])
+    found, labels = generated(motion, photograph(name, 56)[None, None], [3])
 
     for clip, label in zip(found, labels.tolist(), strict=True):
         moved = -4 * displacement_per_frame(clip.mean(0))  # the scene moves against the window
@@ -275,11 +270,10 @@ def displacement_per_frame(frames):
 def test_halves_of_a_batch_are_the_whole(colours, changes):
     motion = generator(colours=colours, **changes)
 
-    clips, labels = motion.generate(sources(), SEEDS)
-    parts = [motion.generate(sources()[part], SEEDS[part]) for part in (slice(0, 1), slice(1, 3))]
+    clips, labels = generated(motion, sources(), SEEDS)
+    parts = [generated(motion, sources()[part], SEEDS[part]) for part in (slice(0, 1), slice(1, 3))]
 
     assert clips.shape == (3 * motion.num_labels, 3, 4, 8, 8)
-    assert clips.is_contiguous()
     assert torch.equal(clips, torch.cat([one for one, _ in parts]))
     assert torch.equal(labels, torch.cat([one for _, one in parts]))
 
@@ -288,7 +282,7 @@ def test_a_batch_is_what_the_literal_loop_makes():
     clips = replace(PSEUDO_CLIPS, rgb_mean=(0.4, 0.5, 0.6), rgb_std=(0.2, 0.25, 0.5))
     motion = generator(clips=clips, colours=PSEUDO_COLOURS)
 
-    found, _ = motion.generate(sources(), SEEDS)
+    found, _ = generated(motion, sources(), SEEDS)
 
     expected = [
         literal_clips(picture[0].numpy(), seed, motion)
@@ -302,7 +296,7 @@ def test_jitter_flickers_everywhere_or_in_the_window_only():
     picture = torch.full((1, 1, 3, 14, 14), 128, dtype=torch.uint8)
     fixed = {"mask_ratio": (0.5, 0.5)}
     before, after = (
-        generator(colours=PSEUDO_COLOURS, mask_after_jitter=late, **fixed).generate(picture, [4])[
+        generated(generator(colours=PSEUDO_COLOURS, mask_after_jitter=late, **fixed), picture, [4])[
             0
         ][8]
         for late in (False, True)
@@ -320,7 +314,7 @@ def test_a_clip_is_grey_as_a_whole(jitter_per_frame):
     # TAdaConv throws one coin for a clip, also where it jitters every frame on its own.
     motion = generator(colours=PSEUDO_COLOURS, jitter_per_frame=jitter_per_frame, mask_ratio=None)
 
-    clips, _ = motion.generate(sources(), SEEDS)
+    clips, _ = generated(motion, sources(), SEEDS)
 
     is_grey = (clips == clips[:, :1]).flatten(3).all(3).all(1)
     assert torch.equal(is_grey, is_grey[:, :1].expand_as(is_grey))
@@ -328,9 +322,9 @@ def test_a_clip_is_grey_as_a_whole(jitter_per_frame):
 
 
 def test_the_official_flip_keeps_the_label_and_the_other_swaps_it():
-    plain, labels = generator().generate(sources(), SEEDS)
-    official, kept = generator(flip="official").generate(sources(), SEEDS)
-    relabelled, swapped = generator(flip="relabel").generate(sources(), SEEDS)
+    plain, labels = generated(generator(), sources(), SEEDS)
+    official, kept = generated(generator(flip="official"), sources(), SEEDS)
+    relabelled, swapped = generated(generator(flip="relabel"), sources(), SEEDS)
 
     is_flipped = (official != plain).flatten(1).any(1)
     assert 0 < is_flipped.sum() < len(labels)
@@ -345,12 +339,12 @@ def test_every_label_can_have_a_square_of_its_own():
     motion = generator(crop_per_label=True, mask_ratio=None)
     squares = sources(2, crops=9)
 
-    clips, labels = motion.generate(squares, SEEDS[:2])
+    clips, labels = generated(motion, squares, SEEDS[:2])
 
     assert motion.num_crops == 9
     for row, label in enumerate(labels.tolist()):
-        one, _ = generator(mask_ratio=None).generate(
-            squares[row // 9, label][None, None], [SEEDS[row // 9]]
+        one, _ = generated(
+            generator(mask_ratio=None), squares[row // 9, label][None, None], [SEEDS[row // 9]]
         )
         assert torch.equal(clips[row], one[label])
 

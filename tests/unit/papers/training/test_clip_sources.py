@@ -161,7 +161,7 @@ def test_held_out_videos_are_scored_on_one_fixed_sample_each(source, monkeypatch
     monkeypatch.setenv("PIPELINE_DEVICE", "cpu")
     dataset = ClipDataset(list(TRAIN[:2]), source.frames, None, CONFIG, 1, None)
 
-    score = sampled_score(dataset, 2, seed=8)
+    score = sampled_score(dataset, 2, seed=8, clips=CONFIG)
 
     task = Seeds()
     assert score(task) == score(task) == 0.5
@@ -169,7 +169,7 @@ def test_held_out_videos_are_scored_on_one_fixed_sample_each(source, monkeypatch
     assert [first, second] == again
     # Of a video's seed its clips' order follows: all in one order would tell nothing.
     assert first != second
-    assert sampled_score(dataset, 0, seed=8) is None
+    assert sampled_score(dataset, 0, seed=8, clips=CONFIG) is None
 
 
 def test_single_images_are_no_clips(source):
@@ -205,3 +205,14 @@ def test_colour_jitter_changes_only_colours_and_resumes_exactly(source):
     assert not torch.allclose(jittered["rgb"], plain["rgb"], atol=0.01)
     assert torch.equal(jittered["flow"], plain["flow"])
     assert torch.equal(second_batch(ColourConfig(), first_step=1)["rgb"], jittered["rgb"])
+
+
+def test_a_recipes_colour_jitter_changes_only_the_rgb_clips(source):
+    plain, jittered = (
+        next(iter(training_batches(source, TRAIN, CONFIG, None, recipe(2, 2), 0, colour=c)(0, 1)))
+        for c in (None, ColourConfig(probability=1.0))
+    )
+
+    assert plain.keys() == jittered.keys()
+    assert not torch.allclose(jittered["rgb"], plain["rgb"], atol=0.01)
+    assert torch.equal(jittered["flow"], plain["flow"])

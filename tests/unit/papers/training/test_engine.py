@@ -3,9 +3,6 @@ import errno
 import logging
 import math
 import os
-import threading
-import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -15,9 +12,9 @@ from torch.nn import functional
 from torch.optim import SGD, Adam, AdamW
 
 from pipelines.io.errors import MachineError, PipelineError
-from pipelines.models.device import channels_last
 from pipelines.papers.training import engine
-from pipelines.papers.training.engine import CheckpointFolder, Run, mean_score, train
+from pipelines.papers.training.diagnostics import Diagnostics
+from pipelines.papers.training.engine import CheckpointFolder, Run, mean_score, take_step, train
 from pipelines.papers.training.monitors import NonFiniteError
 from pipelines.papers.training.tasks import Task
 from pipelines.settings.training import OptimizerConfig, RecipeConfig, ScheduleConfig
@@ -217,7 +214,7 @@ def test_fused_adam_resumes_in_another_memory_format(was_channels_last):
         task = Task()
         task.model = nn.Conv3d(3, 4, 3)
         if is_channels_last:
-            channels_last(task)
+            task.to(memory_format=torch.channels_last_3d)
         return Run(task, Adam(task.parameters(), 0.1, fused=True), RecipeConfig())
 
     def step(run):
@@ -315,30 +312,76 @@ def test_the_rate_follows_the_scores_on_a_plateau(checkpoints):
 
 
 @pytest.mark.parametrize("loss", [math.nan, math.inf])
-def test_a_loss_without_value_stops_before_the_step_and_names_the_videos(checkpoints, loss):
+def test_a_non_finite_loss_reaches_no_checkpoint_and_names_the_videos(checkpoints, loss):
     class Poisoned(Guess):
         def forward(self, batch):
             found = super().forward(batch)
             if batch["video_id"][0] == "v3":
-                found["loss"] = found["loss"] * 0 + loss
+                found["loss"] = found["loss"] * loss
             return found
 
-    run, seen = guess_run(kind=Poisoned), []
-    parameters = list(run.task.parameters())
+    run, reported = guess_run(kind=Poisoned), []
 
-    def recorded(first_step, num_steps):
-        for batch in batches(first_step, num_steps):
-            seen[:] = [parameter.detach().clone() for parameter in parameters]
-            yield batch
+    def report_step(step, values):
+        reported.append(step)
 
     with pytest.raises(NonFiniteError) as failure:
-        run_through(run, checkpoints, recorded)
+        train(
+            run, batches, None, checkpoints, 0, CPU, "test", report_step=report_step, kept_steps={4}
+        )
 
     message = str(failure.value)
     assert f"test: loss is {loss} at step 3" in message
     assert "videos v3, w3" in message
-    assert run.step == 3
-    assert all(torch.equal(now, then) for now, then in zip(parameters, seen, strict=True))
+    # `report_step` saves the kept checkpoints.
+    assert reported == [1, 2, 3]
+    saved = checkpoints.load()
+    assert saved["step"] == 3
+    assert all(value.isfinite().all() for value in saved["task"].values())
+
+
+@pytest.fixture
+def train_lagging(monkeypatch, checkpoints):
+    """Train on the CPU, but read the steps only every fourth, as on a GPU."""
+    monkeypatch.setattr(engine, "STEPS_PER_READING", 4)
+    monkeypatch.setattr(engine, "Diagnostics", lambda device: Diagnostics(CPU))
+    monkeypatch.setattr(engine, "take_step", lambda *args: take_step(*args[:-1], CPU))
+
+    def run(run, source, **options):
+        train(run, source, None, checkpoints, 0, torch.device("cuda"), "test", **options)
+
+    return run
+
+
+def test_late_readings_report_every_step_and_keep_the_weights_of_kept_steps(train_lagging):
+    run, reported = descent_run(num_steps=7, validate_every=7), {}
+
+    def report_step(step, values):
+        reported[step] = values["loss"], run.task.model.weight.item()
+
+    train_lagging(run, offsets(*[0] * 7), report_step=report_step, kept_steps={2})
+
+    losses, weights = zip(*reported.values(), strict=True)
+    assert [*reported] == [*range(1, 8)]
+    assert losses == (5, 4.5, 4, 3.5, 3, 2.5, 2)
+    assert weights == (4, 4, 2, 2, 2, 2, 1.5)
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_a_late_reading_names_the_first_non_finite_step(train_lagging, checkpoints, is_killed):
+    run, reported = descent_run(num_steps=9, validate_every=9), []
+
+    def source(first, last):
+        for step in range(first, last):
+            if is_killed and step == 7:
+                raise KilledError
+            yield {"offset": torch.tensor(math.nan if step >= 5 else 0), "video_id": [f"v{step}"]}
+
+    with pytest.raises(NonFiniteError, match=r"step 5, .* v5;"):
+        train_lagging(run, source, report_step=lambda step, _: reported.append(step))
+
+    assert reported == [1, 2, 3, 4, 5]
+    assert checkpoints.load()["step"] == 4
 
 
 def test_validation_leaves_training_as_it_was(tmp_path):
@@ -388,41 +431,6 @@ def test_a_task_is_asked_before_and_told_after_every_step(checkpoints):
         ("before", 1, 4.5),
         ("after", 4.0),
     ]
-
-
-def test_clips_are_read_while_a_step_is_taken_and_at_no_other_time(checkpoints):
-    is_taken, is_reading, seen = threading.Event(), threading.Event(), []
-
-    class Reader(Descent):
-        def forward(self, batch):
-            is_taken.set()
-            return super().forward(batch)
-
-        def before_step(self, step):
-            seen.append(is_reading.is_set())
-
-        def after_step(self):
-            seen.append(is_reading.is_set())
-
-    def read(first, last):
-        for batch in offsets(*range(last))(first, last):
-            if batch["offset"] > first:
-                is_reading.set()
-                assert is_taken.wait(timeout=60)
-                time.sleep(0.01)
-                is_taken.clear()
-                is_reading.clear()
-            yield batch
-
-    run_through(descent_run(kind=Reader), checkpoints, read, None)
-
-    assert seen == [False] * 10
-
-
-def test_clips_are_read_for_a_gpu_without_a_number():
-    arguments = 1, torch.device("cuda")
-    with ThreadPoolExecutor(1, initializer=engine._share_settings, initargs=arguments) as beside:
-        assert beside.submit(torch.get_num_threads).result() == 1
 
 
 CHECKPOINT_IDENTITY = {"module": "m", "code": "c", "config": "{}", "seed": "0", "git": "abc"}

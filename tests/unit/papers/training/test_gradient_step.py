@@ -7,13 +7,13 @@ from torch import nn
 from torch.nn import functional
 from torch.optim import SGD
 
-from pipelines.papers.training.engine import Run, take_step
+from pipelines.papers.training.engine import CheckpointFolder, Run, take_step, train
 from pipelines.papers.training.monitors import NonFiniteError
+from pipelines.papers.training.step_results import read_steps
 from pipelines.papers.training.tasks import Task
-from pipelines.settings.training import RecipeConfig
+from pipelines.settings.training import OptimizerConfig, RecipeConfig, ScheduleConfig
 
 CPU = torch.device("cpu")
-FACTS = {"label": "test", "step": 0, "learning_rate": 0.1}
 
 
 class Guess(Task):
@@ -50,22 +50,28 @@ def batch_of(first, last):
     }
 
 
-def stepped(task, batches, folder, **recipe):
-    optimizer = SGD(task.parameters(), lr=0.5)
-    return take_step(
-        Run(task, optimizer, RecipeConfig(**recipe)), task, batches, CPU, FACTS, folder
+def run_of(task, **changes):
+    schedule = ScheduleConfig("steps", 3, drops=())
+    recipe = RecipeConfig(
+        optimizer=OptimizerConfig(learning_rate=0.5), schedule=schedule, **changes
     )
+    return Run(task, SGD(task.parameters(), lr=1.0), recipe)
 
 
-@pytest.mark.parametrize("places", [(0, 6, 12), (0, 4, 8, 12), (0, 3, 12), (0, 1, 2, 12)])
-def test_accumulated_batches_are_one_large_batch(tmp_path, places):
+def stepped(task, batches, **changes):
+    (reading,) = read_steps([take_step(run_of(task, **changes), task, batches, CPU)])
+    return reading.means | {"grad_norm": reading.grad_norm}
+
+
+@pytest.mark.parametrize("places", [(0, 6, 12), (0, 4, 8, 12), range(13)])
+def test_accumulated_batches_are_one_large_batch(places):
     torch.manual_seed(0)
     whole = Guess()
     parts = copy.deepcopy(whole)
 
-    expected = stepped(whole, [batch_of(0, 12)], tmp_path)
+    expected = stepped(whole, [batch_of(0, 12)])
     pieces = [batch_of(*span) for span in itertools.pairwise(places)]
-    found = stepped(parts, pieces, tmp_path, grad_accum_steps=len(pieces))
+    found = stepped(parts, pieces, grad_accum_steps=len(pieces))
 
     assert found == pytest.approx(expected, rel=1e-12)
     for one, other in zip(parts.parameters(), whole.parameters(), strict=True):
@@ -73,22 +79,25 @@ def test_accumulated_batches_are_one_large_batch(tmp_path, places):
 
 
 @pytest.mark.parametrize("limit", [None, 0.01, 1e6])
-def test_long_gradients_are_shortened_and_short_ones_left(tmp_path, limit):
+def test_long_gradients_are_shortened_and_short_ones_left(limit):
     torch.manual_seed(0)
     task = Guess()
     before = [parameter.detach().clone() for parameter in task.parameters()]
 
-    stepped(task, [batch_of(0, 12)], tmp_path, clip_grad_norm=limit)
+    stepped(task, [batch_of(0, 12)], clip_grad_norm=limit)
 
     moved = [now - then for now, then in zip(task.parameters(), before, strict=True)]
     length = torch.cat([m.flatten() for m in moved]).norm().item() / 0.5
     assert length == pytest.approx(0.01, rel=1e-3) if limit == 0.01 else length > 0.05
 
 
-def test_an_infinite_gradient_stops_before_the_step(tmp_path):
-    task = Root()
+def test_an_infinite_gradient_reaches_no_checkpoint(tmp_path):
+    checkpoints = CheckpointFolder(tmp_path, dict.fromkeys(("code", "config", "seed"), "x"), [])
+
+    def batches(first, last):
+        return [{"video_id": ["a"]}] * (last - first)
 
     with pytest.raises(NonFiniteError, match=r"gradient of model\.weight is not finite"):
-        stepped(task, [{"video_id": ["a"]}], tmp_path)
+        train(run_of(Root()), batches, None, checkpoints, 0, CPU, "test")
 
-    assert task.model.weight.item() == 0
+    assert checkpoints.load() is None

@@ -9,7 +9,6 @@ from pipelines.papers.training.tasks import (
     multi_clip_loss,
     neighbour_loss,
     orders_of,
-    permutations,
     shuffled,
 )
 
@@ -75,7 +74,7 @@ def test_parts_of_a_batch_average_to_the_whole():
 def test_orders_of_three_clips_are_lexicographic():
     expected = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]]
 
-    assert permutations(3).tolist() == expected
+    assert shuffled(torch.arange(3).expand(6, 3), torch.arange(6)).tolist() == expected
 
 
 def test_clips_are_shown_as_the_order_says():

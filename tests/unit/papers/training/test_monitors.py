@@ -3,7 +3,6 @@ import math
 
 import pytest
 import torch
-from torch import nn
 
 from pipelines.models.heads import build_classifier
 from pipelines.papers.training.monitors import (
@@ -68,47 +67,31 @@ FACTS = {"label": "test", "step": 7, "learning_rate": 0.05}
 VIDEOS = [f"v{number}" for number in range(10)]
 
 
-@pytest.fixture
-def diverging_task():
-    network = nn.Sequential(nn.Linear(2, 2), nn.Linear(2, 1))
-    for parameter in network.parameters():
-        parameter.grad = torch.ones_like(parameter)
-    return network
-
-
 def record(folder):
     return json.loads((folder / FILE_NAME).read_text())
 
 
 @pytest.mark.parametrize("loss", [math.nan, math.inf, -math.inf])
-def test_a_loss_without_value_is_on_record_with_the_weights_that_have_none(
-    diverging_task, tmp_path, loss
-):
-    with torch.no_grad():
-        diverging_task[1].bias.fill_(math.nan)
-
-    message = str(non_finite_error(loss, diverging_task, VIDEOS, FACTS, tmp_path))
+def test_a_non_finite_loss_is_on_record_with_its_videos(tmp_path, loss):
+    message = str(non_finite_error(loss, [], VIDEOS, FACTS, tmp_path))
 
     assert message.startswith(f"test: loss is {loss} at step 7, learning rate 0.05, videos v0, v1")
     assert "v7 and 2 more" in message
     assert str(tmp_path / FILE_NAME) in message
-    expected = {"loss": str(loss), "parameters": ["1.bias"], "gradients": [], "videos": VIDEOS}
+    expected = {"loss": str(loss), "gradients": [], "videos": VIDEOS}
     assert record(tmp_path) == FACTS | expected
 
 
-@pytest.mark.parametrize("value", [math.nan, math.inf])
-def test_a_gradient_without_value_is_on_record_by_name(diverging_task, tmp_path, value):
-    diverging_task[0].weight.grad[1, 0] = value
-
-    error = non_finite_error(2.5, diverging_task, VIDEOS[:2], FACTS, tmp_path)
+def test_a_non_finite_gradient_is_on_record_by_name(tmp_path):
+    error = non_finite_error(2.5, ["0.weight"], VIDEOS[:2], FACTS, tmp_path)
 
     assert "gradient of 0.weight is not finite" in str(error)
-    expected = {"loss": "2.5", "parameters": [], "gradients": ["0.weight"], "videos": VIDEOS[:2]}
+    expected = {"loss": "2.5", "gradients": ["0.weight"], "videos": VIDEOS[:2]}
     assert record(tmp_path) == FACTS | expected
 
 
 @pytest.mark.parametrize("precision", ["float16", "float32"])
-def test_an_overflow_in_float16_suggests_another_precision(diverging_task, tmp_path, precision):
-    error = non_finite_error(math.inf, diverging_task, VIDEOS, FACTS, tmp_path, precision)
+def test_an_overflow_in_float16_suggests_another_precision(tmp_path, precision):
+    error = non_finite_error(math.inf, [], VIDEOS, FACTS, tmp_path, precision)
 
     assert ("bfloat16" in str(error)) == (precision == "float16")

@@ -139,8 +139,7 @@ def test_the_live_curves_equal_the_history(publish, tmp_path):
 
 
 def test_diagnostics_are_live_but_not_in_the_history(publish, tmp_path, caplog, monkeypatch):
-    monkeypatch.setattr(engine, "Diagnostics", lambda device: Diagnostics(torch.device("cuda")))
-    monkeypatch.setattr(torch.cuda, "max_memory_allocated", lambda device: 2.5e9)
+    monkeypatch.setattr(Diagnostics, "_memory", lambda self: {"gpu_peak_gb": 2.5})
     caplog.set_level("INFO")
     publish(factor=-3.0, recipe=msgspec.structs.replace(RECIPE, clip_grad_norm=1.0))
 

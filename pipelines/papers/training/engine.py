@@ -296,6 +296,7 @@ def train(
         report(row)
     task, recipe, schedule = run.task, run.recipe, run.recipe.schedule
     num_steps, count = schedule.length, recipe.grad_accum_steps
+    measures = {**measures, **({"validation_score": validate} if validate else {})}
     network, saved = data_parallel(task), time.monotonic()
     diagnostics, unread = Diagnostics(device), list[StepResult]()
     inputs = diagnostics.timed(batches(run.step * count, num_steps * count))
@@ -325,14 +326,8 @@ def train(
                 inputs.close()  # End the loader's workers.
 
             if is_validated:
-                # Batch norm's running statistics differ between processes; use those of rank 0.
-                broadcast(task.buffers())
                 row = run.means() | feature_health(features[-run.num_micro_batches :])
-                row |= head_health(embeddings)
-                with evaluating(task), uncompiled(), arithmetic(recipe.precision, device):
-                    row |= {name: measure(task) for name, measure in measures.items()}
-                    if validate is not None:
-                        row["validation_score"] = validate(task)
+                row |= head_health(embeddings) | _validation(run, measures, device)
                 run.record(row)
                 logged = (row | diagnostics.end_interval()).items()
                 summary = " ".join(f"{name} {v:.4g}" for name, v in logged if name != "step")
@@ -346,6 +341,15 @@ def train(
                 saved = time.monotonic()
             progress.reach(run.step)
             diagnostics.restart()
+
+
+def _validation(
+    run: Run, measures: Mapping[str, Measure], device: torch.device
+) -> dict[str, float]:
+    # Batch norm's running statistics differ between processes; use those of rank 0.
+    broadcast(run.task.buffers())
+    with evaluating(run.task), uncompiled(), arithmetic(run.recipe.precision, device):
+        return {name: measure(run.task) for name, measure in measures.items()}
 
 
 def _read(

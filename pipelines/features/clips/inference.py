@@ -12,8 +12,9 @@ from pipelines.models.device import arithmetic
 from pipelines.models.memory import forward_in_parts, inference_batch_size
 from pipelines.settings.training import Precision
 
-# The pixels of a full batch: 64 clips of 16 frames and 112 px.
-BATCH_PIXELS = 64 * 16 * 112**2
+# A full batch on a GPU has 64 clips, or fewer if they are larger than 16 frames of 112 px.
+GPU_CLIPS = 64
+GPU_PIXELS = GPU_CLIPS * 16 * 112**2
 # A CPU gains nothing from larger batches.
 CPU_CLIPS = 10
 
@@ -21,7 +22,8 @@ CPU_CLIPS = 10
 def full_batch_size(network: nn.Module, clips: Tensor) -> int:
     """Return how many clips like `clips` (..., C, T, H, W) a GPU evaluates at once."""
     shape = clips.shape[-4:]
-    return min(max(1, BATCH_PIXELS // shape[1:].numel()), inference_batch_size(network, shape))
+    num_clips = max(1, GPU_PIXELS // shape[1:].numel())
+    return min(num_clips, GPU_CLIPS, inference_batch_size(network, shape))
 
 
 @torch.inference_mode()

@@ -11,7 +11,7 @@ BATCH_SIZE = 4
 
 @pytest.fixture
 def network(monkeypatch):
-    monkeypatch.setattr(inference, "BATCH_PIXELS", BATCH_SIZE * 2 * 4 * 4)
+    monkeypatch.setattr(inference, "GPU_PIXELS", BATCH_SIZE * 2 * 4 * 4)
     torch.manual_seed(0)
     return nn.Sequential(nn.Conv3d(3, 5, 1), nn.AdaptiveAvgPool3d(1), nn.Flatten()).eval()
 

@@ -11,6 +11,7 @@ DoubleArray = NDArray[np.float64]
 IntArray = NDArray[np.int64]
 BoolArray = NDArray[np.bool_]
 GrayArray = NDArray[np.uint8]
+GrayPair = tuple[GrayArray, GrayArray]
 Arrays = Mapping[str, NDArray[np.generic]]
 
 

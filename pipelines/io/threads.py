@@ -4,9 +4,11 @@ import os
 import sys
 import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack
 from functools import cache
+from itertools import cycle, islice
 
 from pipelines.io.cpu_quota import cpu_quota
 
@@ -110,6 +112,36 @@ def in_order[Item, Result](
     finally:
         is_interrupted = isinstance(sys.exception(), KeyboardInterrupt)
         pool.shutdown(wait=not is_interrupted, cancel_futures=True)
+
+
+def mapped[Item, Result](
+    function: Callable[[Item], Result], items: Iterable[Item], num_threads: int
+) -> Iterator[Result]:
+    """Map a function like `in_order`, but in the calling thread if `num_threads` is 1."""
+    return map(function, items) if num_threads == 1 else in_order(function, items, num_threads)
+
+
+def chained[Item](iterators: Iterable[Iterator[Item]], num_threads: int) -> Generator[Item]:
+    """Chain iterators of items other than None; the next `num_threads` each compute one ahead.
+
+    An iterator stays in one thread, which runs no other meanwhile.
+
+    >>> [*chained(map(iter, ["ab", "", "cd", "e"]), 2)]
+    ['a', 'b', 'c', 'd', 'e']
+    """
+    with ExitStack() as stack:
+        threads = [stack.enter_context(ThreadPoolExecutor(1)) for _ in range(num_threads)]
+        started = (
+            (thread, items, thread.submit(next, items, None))
+            for thread, items in zip(cycle(threads), iterators)
+        )
+        running = deque(islice(started, num_threads))
+        while running:
+            thread, items, future = running.popleft()
+            while (item := future.result()) is not None:
+                future = thread.submit(next, items, None)
+                yield item
+            running.extend(islice(started, 1))
 
 
 def _results[Result](pending: deque[Future[Result]]) -> Iterator[Result]:

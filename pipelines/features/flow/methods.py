@@ -7,15 +7,16 @@ of the first frame moves to ``(x + flow[0, y, x], y + flow[1, y, x])`` in the se
 import functools
 import itertools
 import os
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 import cv2
 import numpy as np
 from msgspec.structs import astuple, replace
 
 from pipelines.features.flow.reach import LOST_SHARE, unexplained_share
-from pipelines.io.arrays import GrayArray
+from pipelines.io.arrays import GrayArray, GrayPair
 from pipelines.io.errors import check_one_of
+from pipelines.io.threads import mapped
 from pipelines.settings.motion import OPENCV_SCALES, FlowConfig, RaftParameters, Tvl1Parameters
 from pipelines.video.decoding import FlowArray, FlowStream, FrameArray, grey, lagged
 
@@ -24,6 +25,9 @@ MIN_DIS_PX = 32
 RESTART_SHARE = 0.04
 # The rerun's flow is used only if it has at most this many times as many badly warped pixels.
 CLEARLY_LESS = 0.8
+
+# Returns the TV-L1 flow of pairs of one size, given an initial flow for each pair or for none.
+PairSolver = Callable[[Sequence[GrayPair], Sequence[FlowArray]], list[FlowArray]]
 
 
 def build_flow(name: str, config: FlowConfig, raft: RaftParameters) -> tuple[FlowStream, str]:
@@ -61,23 +65,35 @@ def _tvl1(parameters: Tvl1Parameters, restarts: bool = False) -> FlowStream:
             all_images = itertools.chain([first], images)
             yield from solver((first.shape[0], first.shape[1])).fields(all_images, offset)
 
-    def with_restarts(previous: GrayArray, current: GrayArray) -> FlowArray:
-        """Return TV-L1 flow, restarted from DIS flow if that clearly lowers the warping error."""
-        tvl1, error = (
-            solver(previous.shape),
-            functools.partial(unexplained_share, previous, current),
-        )
-        pair = tvl1.prepare(previous), tvl1.prepare(current)
-        best = tvl1.flow(*pair)
-        share = error(best)
-        for limit, guess in ((RESTART_SHARE, dis_flow), (LOST_SHARE, _dis_after_shift)):
-            if share > limit and error(start := guess(previous, current)) < CLEARLY_LESS * share:
-                field = tvl1.flow(*pair, start)
-                if (new_share := error(field)) < CLEARLY_LESS * share:
-                    best, share = field, new_share
-        return best
+    def restarted(previous: GrayArray, current: GrayArray) -> FlowArray:
+        return with_restarts(solver(previous.shape).solve, [(previous, current)])[0]
 
-    return _pairwise(with_restarts) if restarts else flow
+    return _pairwise(restarted) if restarts else flow
+
+
+def with_restarts(
+    solve: PairSolver, pairs: Sequence[GrayPair], num_threads: int = 1
+) -> list[FlowArray]:
+    """Return TV-L1 flow, restarted from DIS flow where that clearly lowers the warping error."""
+
+    def error(index: int, field: FlowArray) -> float:
+        return unexplained_share(*pairs[index], field)
+
+    def better_start(guess: Callable[..., FlowArray], index: int) -> FlowArray | None:
+        start = guess(*pairs[index])
+        return start if error(index, start) < CLEARLY_LESS * shares[index] else None
+
+    fields = solve(pairs, ())
+    shares = [*mapped(lambda item: error(*item), enumerate(fields), num_threads)]
+    for limit, guess in ((RESTART_SHARE, dis_flow), (LOST_SHARE, _dis_after_shift)):
+        failed = [index for index, share in enumerate(shares) if share > limit]
+        guesses = mapped(functools.partial(better_start, guess), failed, num_threads)
+        if starts := {i: x for i, x in zip(failed, guesses, strict=True) if x is not None}:
+            restarted = solve([pairs[index] for index in starts], [*starts.values()])
+            for index, field in zip(starts, restarted, strict=True):
+                if (share := error(index, field)) < CLEARLY_LESS * shares[index]:
+                    fields[index], shares[index] = field, share
+    return fields
 
 
 def _pairwise(solve: Callable[[GrayArray, GrayArray], FlowArray]) -> FlowStream:

@@ -10,7 +10,8 @@ References: Zach, Pock and Bischof, "A Duality Based Approach for Realtime TV-L1
 2007; Sanchez, Meinhardt-Llopis and Facciolo, "TV-L1 Optical Flow Estimation", IPOL 2013.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import zip_longest
 from typing import NamedTuple
 
 import cv2
@@ -19,7 +20,7 @@ import numpy as np
 from pipelines.features.flow import tvl1_kernel as kernel
 from pipelines.features.flow.median import median
 from pipelines.features.flow.tvl1_warp import padded_stack, warp
-from pipelines.io.arrays import FloatArray, GrayArray
+from pipelines.io.arrays import FloatArray, GrayArray, GrayPair
 from pipelines.io.errors import ConfigError
 from pipelines.settings.motion import OPENCV_SCALES, Tvl1Parameters
 from pipelines.video.decoding import FlowArray, lagged
@@ -28,6 +29,7 @@ from pipelines.video.decoding import FlowArray, lagged
 MIN_LEVEL_PX = 16
 # Grey levels by which a pixel of a still background may change.
 NOISE = 2
+STILL_SHARE = 0.5  # A background is still if less than this share of the pixels changes.
 
 
 class PreparedFrame(NamedTuple):
@@ -66,18 +68,23 @@ class Tvl1Solver:
         coarsest = self._levels[-1].flow
         coarsest[:] = 0
         if start is not None:
-            scale = self._parameters.scale_step ** (len(self._levels) - 1)
-            for component, fine in zip(coarsest, start * scale, strict=True):
-                component[:] = cv2.resize(fine, component.shape[::-1], interpolation=cv2.INTER_AREA)
+            coarsest[:] = coarsest_start(start, self._parameters)
             _reset_still_background(coarsest, previous.images[-1], current.images[-1])
         for number in reversed(range(len(self._levels))):
             level = self._levels[number]
-            if number == OPENCV_SCALES - 1 and self._parameters.num_scales == "auto":
+            if number == reset_level(self._parameters):
                 _reset_still_background(level.flow, previous.images[number], current.images[number])
             level.solve(previous.images[number], current.stacks[number])
             if number:
                 self._levels[number - 1].start_from(level, 1 / self._parameters.scale_step)
         return self._levels[0].flow.copy()
+
+    def solve(self, pairs: Sequence[GrayPair], starts: Sequence[FlowArray] = ()) -> list[FlowArray]:
+        """Compute the flow of each pair of frames, from its start or else from 0."""
+        return [
+            self.flow(self.prepare(previous), self.prepare(current), start)
+            for (previous, current), start in zip_longest(pairs, starts)
+        ]
 
 
 class _Level:
@@ -91,10 +98,10 @@ class _Level:
         self._planes = _allocate(length)
         grids = self._planes[:2, :length].reshape(2, height + 2, self._pitch)
         self.flow = grids[:, 1:-1, :width]
-        self._step = np.float32(parameters.tau / parameters.theta)
+        bound, theta, step, self._limit = level_constants(size, parameters)
+        self._bound, self._theta, self._step = map(np.float32, (bound, theta, step))
         self._steps = np.zeros(self._pitch, np.float32)
         self._steps[: width - 1] = self._step
-        self._limit = parameters.epsilon**2 * height * width
 
     def start_from(self, coarser: _Level, factor: float) -> None:
         height, width = self._size
@@ -111,7 +118,6 @@ class _Level:
 
     def _minimise(self) -> None:
         parameters = self._parameters
-        bound = np.float32(parameters.lambda_ * parameters.theta)
         for _ in range(parameters.outer_iterations):
             if parameters.median_filtering == 5:
                 for plane in self._planes[:2]:
@@ -123,8 +129,8 @@ class _Level:
                 self._planes,
                 self._steps,
                 self._size[0],
-                bound,
-                np.float32(parameters.theta),
+                self._bound,
+                self._theta,
                 self._step,
                 self._limit,
                 parameters.inner_iterations,
@@ -148,6 +154,24 @@ def level_sizes(size: tuple[int, int], parameters: Tvl1Parameters) -> list[tuple
     return sizes
 
 
+def level_constants(size: tuple[int, int], parameters: Tvl1Parameters) -> tuple[float, ...]:
+    """Return the `bound`, `theta`, `step` and `limit` of `tvl1_kernel.iterate`."""
+    theta, limit = parameters.theta, parameters.epsilon**2 * size[0] * size[1]
+    return parameters.lambda_ * theta, theta, parameters.tau / theta, limit
+
+
+def reset_level(parameters: Tvl1Parameters) -> int | None:
+    """Return the index of the level before which the flow of a still background is reset."""
+    return OPENCV_SCALES - 1 if parameters.num_scales == "auto" else None
+
+
+def coarsest_start(start: FlowArray, parameters: Tvl1Parameters) -> FlowArray:
+    """Shrink an initial flow ``(2, H, W)`` to the coarsest level."""
+    sizes = level_sizes(start.shape[1:], parameters)
+    scaled = start * parameters.scale_step ** (len(sizes) - 1)
+    return np.stack([cv2.resize(x, sizes[-1][::-1], interpolation=cv2.INTER_AREA) for x in scaled])
+
+
 def check_supported(parameters: Tvl1Parameters) -> None:
     """Reject a non-zero illumination term, which only OpenCV's implementation supports."""
     if parameters.gamma != 0:
@@ -164,7 +188,7 @@ def _reset_still_background(flow: FlowArray, previous: FloatArray, current: Floa
     Coarse levels smear an animal's flow over a textureless background; finer ones can't undo that.
     """
     has_changed = (np.abs(current - previous) > NOISE).astype(np.uint8)
-    if has_changed.mean() < 0.5:
+    if has_changed.mean() < STILL_SHARE:
         flow *= cv2.dilate(has_changed, np.ones((3, 3), np.uint8))
 
 

@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 
 from pipelines.io.arrays import IntArray
 from pipelines.io.hdf5 import fixed_length_text, read_text, write_checked
+from pipelines.io.threads import mapped
 from pipelines.settings.motion import ImagesConfig
 from pipelines.video.decoding import FlowArray
 from pipelines.video.ragged_store import (
@@ -107,15 +108,15 @@ class ImageShardWriter(ShardWriter):
         self._sizes: list[tuple[int, ...]] = []
         self._checksums: list[int] = []
 
-    def add(self, video_id: str, fps: float, images: Iterable[Row]) -> None:
+    def add(self, video_id: str, fps: float, images: Iterable[Row], num_threads: int = 1) -> None:
         """Append a video's images or float flow (H, W, 2); add nothing if iteration raises."""
         checksums: list[int] = []
         size: tuple[int, ...] = ()
 
         def packets() -> Iterator[Packet]:
             nonlocal size
-            for image in images:
-                size, packet = image.shape[:2], self._compress(image)
+            compressed = mapped(lambda x: (x.shape[:2], self._compress(x)), images, num_threads)
+            for size, packet in compressed:  # noqa: B007 - read after the loop
                 checksums.append(zlib.crc32(packet.data))
                 yield packet
 

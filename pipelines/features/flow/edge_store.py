@@ -16,10 +16,12 @@ from pipelines.io.arrays import IntArray
 from pipelines.io.errors import ContractError, remedy
 from pipelines.io.hdf5 import fixed_length_text, open_checked, read_text, write_checked
 from pipelines.io.parquet import Float32, schema_of
+from pipelines.io.threads import mapped
 from pipelines.settings.storage import MotionCodec
 from pipelines.video.decoding import FlowArray, FlowStream, FrameArray, grey, lagged
 from pipelines.video.ragged_store import (
     PacketWriter,
+    Row,
     ShardLayout,
     ShardReader,
     ShardWriter,
@@ -195,7 +197,7 @@ class EdgeShardWriter(ShardWriter):
         self._sizes: list[tuple[int, ...]] = []
         self._means: list[float] = []
 
-    def add(self, video_id: str, fps: float, maps: Iterable[MapArray]) -> int:
+    def add(self, video_id: str, fps: float, maps: Iterable[MapArray], num_threads: int = 1) -> int:
         """Append a video's motion maps and return their number; roll back if `maps` raises.
 
         `maps` must yield at least one array ``(C, H, W)``, all of one size, starting at frame
@@ -204,17 +206,17 @@ class EdgeShardWriter(ShardWriter):
         means: list[float] = []
         shape: tuple[int, ...] = ()
 
-        def quantised() -> Iterator[CodeArray]:
+        def rows() -> Iterator[Row]:
             nonlocal shape
-            for values in maps:
+            for values, mean, row in mapped(self._encoded, maps, num_threads):
                 shape = self._checked(values, shape)
-                means.append(strength(values))
-                yield encode(values, self._settings.kind)
+                means.append(mean)
+                yield row
 
         if self._packets:
-            self._packets.add(map(motion_jpeg.compress, quantised()))
+            self._packets.add(rows())
         else:
-            self._add_lossless(quantised())
+            self._add_lossless(rows())
         if not means:
             raise ValueError(f"{video_id} has no map")
         self._num_rows[video_id] = len(means)
@@ -222,6 +224,11 @@ class EdgeShardWriter(ShardWriter):
         self._sizes.append(shape[1:])
         self._means += means
         return len(means)
+
+    def _encoded(self, values: MapArray) -> tuple[MapArray, float, Row]:
+        codes = encode(values, self._settings.kind)
+        row = motion_jpeg.compress(codes[None])[0] if self._packets else codes
+        return values, strength(values), row
 
     def _add_lossless(self, maps: Iterable[CodeArray]) -> None:
         start = len(self._values)

@@ -26,24 +26,26 @@ class JpegMotionLayout:
     jpeg: Annotated[np.uint8, "bytes"]  # Concatenated data of all fields or maps.
 
 
-def compress(codes: NDArray[Any]) -> Packet:
-    """Compress uint8 or int16 codes (C, H, W). A field of zeros stays exactly zero."""
+def compress(codes: NDArray[Any]) -> list[Packet]:
+    """Compress uint8 or int16 codes (T, C, H, W). A field of zeros stays exactly zero."""
     if codes.dtype == np.uint8:
-        return _to_jpeg(codes)
+        return [*map(_to_jpeg, codes)]
     # Scaling each channel by its own range keeps small motion precise, and large motion unclipped.
-    steps = np.ceil(np.abs(codes).max(axis=(1, 2)) / MAX_LEVELS).clip(1, 255)
-    levels = np.rint(codes / steps[:, None, None]).clip(-MAX_LEVELS, MAX_LEVELS) + ZERO_LEVEL
-    return np.concatenate([_to_jpeg(levels.astype(np.uint8)), steps.astype(np.uint8)])
+    steps = np.ceil(np.abs(codes).max(axis=(2, 3)) / MAX_LEVELS).clip(1, 255)
+    levels = np.rint(codes / steps[..., None, None]).clip(-MAX_LEVELS, MAX_LEVELS) + ZERO_LEVEL
+    parts = zip(map(_to_jpeg, levels.astype(np.uint8)), steps.astype(np.uint8), strict=True)
+    return [*map(np.concatenate, parts)]
 
 
 def _to_jpeg(levels: NDArray[np.uint8]) -> Packet:
-    return np.asarray(cv2.imencode(".jpg", np.concatenate(levels), OPTIONS)[1], np.uint8)
+    stacked = levels.reshape(-1, levels.shape[-1])
+    return np.asarray(cv2.imencode(".jpg", stacked, OPTIONS)[1], np.uint8)
 
 
 def decompress(
     packets: Sequence[Packet], shape: tuple[int, int, int], dtype: DTypeLike
 ) -> NDArray[Any]:
-    """Return the codes (T, C, H, W) of T outputs of `compress`; `shape` is (C, H, W)."""
+    """Return the codes (T, C, H, W) of T packets of `compress`; `shape` is (C, H, W)."""
     num_channels, height, width = shape
     levels = np.empty((len(packets), *shape), np.uint8)
     for packet, output in zip(packets, levels, strict=True):

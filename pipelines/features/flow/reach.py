@@ -8,7 +8,8 @@ from collections.abc import Iterable, Iterator
 import cv2
 import numpy as np
 
-from pipelines.io.arrays import FloatArray, GrayArray
+from pipelines.io.arrays import FloatArray, GrayArray, GrayPair
+from pipelines.io.threads import mapped
 from pipelines.video.decoding import FlowArray, FlowStream, FrameArray, grey
 
 WINDOW_PX = (9, 9)
@@ -48,8 +49,9 @@ class CheckedFlow:
     `bound_px` is the magnitude to which the flow will be clipped.
     """
 
-    def __init__(self, flow: FlowStream, bound_px: float = math.inf) -> None:
+    def __init__(self, flow: FlowStream, bound_px: float = math.inf, num_threads: int = 1) -> None:
         self._flow, self._bound_px, self._gap = flow, bound_px, 1
+        self._num_threads = num_threads
         self.is_lost: list[bool] = []
 
     def __call__(self, frames: Iterable[FrameArray], offset: int = 1) -> Iterator[FlowArray]:
@@ -60,12 +62,19 @@ class CheckedFlow:
                 waiting.append(grey(frame))
                 yield frame
 
-        for field in self._flow(queued(), offset):
+        def with_pair(field: FlowArray) -> tuple[GrayPair, FlowArray]:
             earlier, later = waiting.popleft(), waiting[self._gap - 1]
-            pair = (earlier, later) if offset > 0 else (later, earlier)
-            clipped = np.clip(field, -self._bound_px, self._bound_px)
-            self.is_lost.append(unexplained_share(*pair, clipped) > LOST_SHARE)
+            return (earlier, later) if offset > 0 else (later, earlier), field
+
+        paired = map(with_pair, self._flow(queued(), offset))
+        for is_lost, field in mapped(self._checked, paired, self._num_threads):
+            self.is_lost.append(is_lost)
             yield field
+
+    def _checked(self, paired: tuple[GrayPair, FlowArray]) -> tuple[bool, FlowArray]:
+        pair, field = paired
+        clipped = np.clip(field, -self._bound_px, self._bound_px)
+        return unexplained_share(*pair, clipped) > LOST_SHARE, field
 
     def is_unreliable(self) -> bool:
         """Return whether flow failed often, or for longer than a cut or a flash explains."""

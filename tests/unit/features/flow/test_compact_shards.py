@@ -145,7 +145,7 @@ def test_bands_are_rows_of_the_maps(tmp_path):
 def test_constant_flow_keeps_its_value_over_the_whole_range(code):
     codes = np.full((2, *SIZE), code, np.int16)
 
-    (restored,) = motion_jpeg.decompress([motion_jpeg.compress(codes)], codes.shape, np.int16)
+    (restored,) = motion_jpeg.decompress(motion_jpeg.compress(codes[None]), codes.shape, np.int16)
 
     np.testing.assert_allclose(restored, codes, rtol=0.02)
 

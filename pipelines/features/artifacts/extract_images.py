@@ -6,11 +6,13 @@ original videos, keep their aspect ratio, and are compressed only once.
 
 import math
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import partial
 
 from pipelines.features.artifacts.image_store import ImageShardWriter, to_codes
 from pipelines.features.flow import tvl1  # noqa: F401 - the fork server then loads numba once for all shards
+from pipelines.features.flow.batches import Source, Video, flow_threads, solved_ahead
 from pipelines.features.flow.edge_store import encode
 from pipelines.features.flow.extract_edges import checked_maps
 from pipelines.features.flow.methods import build_flow
@@ -19,6 +21,7 @@ from pipelines.io.command import run
 from pipelines.io.errors import reading_planned
 from pipelines.io.progress import Progress
 from pipelines.settings.motion import EdgeParameters, FlowConfig, ImagesConfig, RaftParameters
+from pipelines.settings.values import short_side_size
 from pipelines.video.decoding import FlowStream, FrameArray, VideoReader
 from pipelines.video.probed_files import ProbedFile, Problem, read_probed
 from pipelines.video.ragged_store import Row
@@ -38,6 +41,7 @@ class ExtractImages(VideoArguments, kw_only=True):
 def main(args: ExtractImages) -> None:
     flow = build_flow(args.flow.source, args.flow, args.raft)[0] if args.flow else None
     videos = {video.video_id: video for video in read_probed(args.videos)}
+    sources: Mapping[str, Source] = {key: _decoded(video, args) for key, video in videos.items()}
     # Report progress in frames instead of videos, since a shard may hold a single long video.
     num_frames = sum(video.num_frames for video in videos.values())
     progress = Progress("extract images", num_frames, "frames")
@@ -46,30 +50,45 @@ def main(args: ExtractImages) -> None:
     remarks: list[Problem] = []
 
     def add(writer: ImageShardWriter, video: ProbedFile) -> None:
-        size = args.images.reduced_side_px(video.height, video.width)
-        checked = CheckedFlow(flow, bound_px) if flow else None
-        with (
-            reading_planned(path := args.root / video.path, video.size_bytes, video.checksum),
-            VideoReader(path, size, args.target_fps, args.max_frames) as reader,
-        ):
-            frames = _counted(reader, video.num_frames, progress)
-            writer.add(video.video_id, reader.fps, _images(frames, checked, args))
+        checked = CheckedFlow(flow, bound_px, flow_threads()) if flow else None
+        with sources[video.video_id] as (fps, frames):
+            images = _images(_counted(frames, fps, video, progress), checked, args)
+            writer.add(video.video_id, fps, images, flow_threads())
         if checked and checked.is_unreliable():
             detail = f"{video.path} ({sum(checked.is_lost)} of {len(checked.is_lost)} pairs)"
             remarks.append(Problem(video.video_id, "extract_images", "unreliable-flow", detail))
 
     first_frame = args.edges.frame_gap if args.edges else 0
     writer = partial(ImageShardWriter, kind=args.kind, config=args.images, first_frame=first_frame)
-    with progress:
+    sizes = (_size(video, args.images) for video in videos.values())
+    offset = -args.edges.frame_gap if args.edges else 1
+    with solved_ahead(sources, flow, args.flow, sizes, offset) as (sources, flow), progress:
         write_shard(args, videos, "extract_images", writer, add, remarks)
 
 
-def _counted(reader: VideoReader, num_frames: int, progress: Progress) -> Iterator[FrameArray]:
+def _size(video: ProbedFile, config: ImagesConfig) -> tuple[int, int]:
+    size = video.height, video.width
+    return short_side_size(*size, config.reduced_side_px(*size) or min(size))
+
+
+@contextmanager
+def _decoded(video: ProbedFile, args: ExtractImages) -> Iterator[Video]:
+    size = args.images.reduced_side_px(video.height, video.width)
+    with (
+        reading_planned(path := args.root / video.path, video.size_bytes, video.checksum),
+        VideoReader(path, size, args.target_fps, args.max_frames) as reader,
+    ):
+        yield reader.fps, iter(reader)
+
+
+def _counted(
+    frames: Iterator[FrameArray], fps: float, video: ProbedFile, progress: Progress
+) -> Iterator[FrameArray]:
     start = progress.done
-    for frame in reader:
+    for index, frame in enumerate(frames):
         yield frame
-        progress.reach(start + reader.number)
-    progress.reach(start + num_frames)
+        progress.reach(start + min(index * video.fps / fps, video.num_frames))
+    progress.reach(start + video.num_frames)
 
 
 def _images(

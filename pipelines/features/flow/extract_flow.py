@@ -4,7 +4,10 @@ Flow is quantised to int16 and stored in checksummed chunks, compressed with Blo
 Zstandard) or as JPEG.
 """
 
+import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, nullcontext
+from itertools import chain
 from pathlib import Path
 from typing import Annotated, ClassVar
 
@@ -12,12 +15,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from pipelines.features.flow import motion_jpeg
+from pipelines.features.flow.batches import Source, Video, flow_threads, solved_ahead
 from pipelines.features.flow.methods import build_flow
 from pipelines.io.arrays import IntArray
 from pipelines.io.command import Arguments, Output, log, run
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.hdf5 import append_rows, create_rows, fixed_length_text
 from pipelines.io.progress import Progress
+from pipelines.io.threads import in_chunks, mapped
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.motion import FlowConfig, RaftParameters
 from pipelines.settings.storage import MotionCodec
@@ -26,6 +31,7 @@ from pipelines.video.frame_store import FrameStore
 from pipelines.video.probed_files import ProbedFile, read_probed
 from pipelines.video.ragged_store import (
     PacketWriter,
+    Row,
     ShardLayout,
     ShardReader,
     ShardWriter,
@@ -43,6 +49,8 @@ AXES = "field, right then down, row, column"
 # Keep chunks small: reading one field decompresses its whole chunk.
 CHUNK_FIELDS = 4
 UNITS_PER_PX = 64
+# Fields are encoded in groups of this many pixels, since each call of NumPy has to win the GIL.
+ENCODED_PIXELS = 2**18
 
 
 class FlowLayout(ShardLayout):
@@ -108,21 +116,22 @@ class FlowShardWriter(ShardWriter):
         # Buffer whole chunks, since each partial write would compress the chunk again.
         self._pending: list[QuantisedArray] = []
 
-    def add(self, video_id: str, fps: float, fields: Iterable[FlowArray]) -> int:
+    def add(
+        self, video_id: str, fps: float, fields: Iterable[FlowArray], num_threads: int = 1
+    ) -> int:
         """Append a video's flow fields ``(2, H, W)``, in px, and return their number."""
-        quantised = map(self._quantised, fields)
-        if self._packets:
-            count = self._packets.add(map(motion_jpeg.compress, quantised))
-        else:
-            count = self._add_lossless(quantised)
+        groups = in_chunks(fields, max(1, ENCODED_PIXELS // math.prod(self._size)))
+        rows = chain.from_iterable(mapped(self._encoded, groups, num_threads))
+        count = self._packets.add(rows) if self._packets else self._add_lossless(rows)
         self._num_rows[video_id] = count
         self._fps.append(fps)
         return count
 
-    def _quantised(self, field: FlowArray) -> QuantisedArray:
-        if field.shape != (2, *self._size):
-            raise ValueError(f"expected fields of {(2, *self._size)}, found {field.shape}")
-        return quantise(field, self._bound_px)
+    def _encoded(self, fields: Sequence[FlowArray]) -> Iterable[Row]:
+        if wrong := {field.shape for field in fields} - {(2, *self._size)}:
+            raise ValueError(f"expected fields of {(2, *self._size)}, found {wrong.pop()}")
+        codes = quantise(np.stack(fields), self._bound_px)
+        return motion_jpeg.compress(codes) if self._packets else codes
 
     def _add_lossless(self, fields: Iterable[QuantisedArray]) -> int:
         count = 0
@@ -212,16 +221,19 @@ def main(args: ExtractFlow) -> None:
     config = args.flow
     flow, weights = build_flow(config.source, config, args.raft)
     store = FrameStore([args.frames])
-    stamp = args.stamp()
+    stamp, sources, sizes = args.stamp(), _sources(args, store), store.sizes.values()
     num_pairs = sum(max(count - 1, 0) for count in store.num_frames.values())
     with (
+        solved_ahead(sources, flow, config, sizes) as (sources, flow),
         FlowShardWriter(
             args.out, store.size, config.bound_px, config.source, stamp, weights, args.codec
         ) as writer,
         Progress("extract flow", num_pairs, "pairs") as progress,
     ):
-        for video_id, frames in _frames_by_video(args, store).items():
-            count = writer.add(video_id, store.fps[video_id], _counted(flow(frames), progress))
+        for video_id, source in sources.items():
+            with source as (_, frames):
+                fields = _counted(flow(frames), progress)
+                count = writer.add(video_id, store.fps[video_id], fields, flow_threads())
             if args.decoding and count + 1 != store.num_frames[video_id]:
                 raise ContractError(
                     f"{video_id}: expected {store.num_frames[video_id]} frames as in "
@@ -230,19 +242,24 @@ def main(args: ExtractFlow) -> None:
     log.info("%s: %d fields of %d videos", args.out, num_pairs, len(store.num_frames))
 
 
-def _frames_by_video(args: ExtractFlow, store: FrameStore) -> dict[str, Iterator[FrameArray]]:
+def stored_sources(store: FrameStore) -> Mapping[str, Source]:
+    return {key: nullcontext((fps, stored_frames(store, key))) for key, fps in store.fps.items()}
+
+
+def _sources(args: ExtractFlow, store: FrameStore) -> Mapping[str, Source]:
     """Return a lazy reader for each video of the frame shard."""
     if args.decoding is None:
-        return {video_id: stored_frames(store, video_id) for video_id in store.num_frames}
+        return stored_sources(store)
     if args.videos is None or args.root is None:
         raise ConfigError("decoding is set: pass --videos and --root")
     videos = {video.video_id: video for video in read_probed(args.videos)}
     return {key: _decoded(args.root, videos[key], args.decoding) for key in store.num_frames}
 
 
-def _decoded(root: Path, video: ProbedFile, config: FramesConfig) -> Iterator[FrameArray]:
+@contextmanager
+def _decoded(root: Path, video: ProbedFile, config: FramesConfig) -> Iterator[Video]:
     with open_stored_frames(root, video, config, min_frames=1) as reader:
-        yield from reader
+        yield reader.fps, iter(reader)
 
 
 def _counted(fields: Iterable[FlowArray], progress: Progress) -> Iterator[FlowArray]:

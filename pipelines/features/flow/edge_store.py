@@ -54,6 +54,13 @@ MAP_KINDS = {
 }
 
 
+def _magnitude(x: MapArray, y: MapArray) -> MapArray:
+    """Call `cv2.magnitude` with an aligned output, since its rounding depends on that address."""
+    memory = np.empty(x.size + 16, np.float32)
+    skip = -(memory.ctypes.data // memory.itemsize) % 16
+    return np.asarray(cv2.magnitude(x, y, memory[skip : skip + x.size].reshape(x.shape)))
+
+
 def sobel_edges(flow: FlowArray) -> MapArray:
     """Return the Sobel edges ``(H, W)`` of the flow magnitude, clipped to [0, 10].
 
@@ -62,10 +69,10 @@ def sobel_edges(flow: FlowArray) -> MapArray:
     """
     if not np.isfinite(flow).all():
         raise ValueError("flow has NaN or infinite components")
-    magnitude = cv2.magnitude(flow[0], flow[1])
+    magnitude = _magnitude(flow[0], flow[1])
     across = cv2.Sobel(magnitude, cv2.CV_32F, 1, 0, ksize=3, borderType=cv2.BORDER_REPLICATE)
     down = cv2.Sobel(magnitude, cv2.CV_32F, 0, 1, ksize=3, borderType=cv2.BORDER_REPLICATE)
-    edges = np.minimum(cv2.magnitude(across, down), np.float32(MAX_EDGE))
+    edges = np.minimum(_magnitude(across, down), np.float32(MAX_EDGE))
     return np.asarray(edges, dtype=np.float32)
 
 
@@ -93,7 +100,7 @@ def strength(values: MapArray) -> float:
 
     MoDist samples motion clips where this exceeds a threshold (section 3.2).
     """
-    length = np.abs(values[0]) if len(values) == 1 else cv2.magnitude(values[0], values[1])
+    length = np.abs(values[0]) if len(values) == 1 else _magnitude(values[0], values[1])
     return float(length.mean(dtype=np.float64))
 
 

@@ -12,8 +12,8 @@ def exit_quickly() -> None:
     """
 
     def freeze() -> None:
-        # PyTorch's compiler would report every remaining object as a leak.
-        if "torch._dynamo" not in sys.modules:
+        # PyTorch's compiler and Triton would report every remaining object as a leak.
+        if sys.modules.keys().isdisjoint({"torch._dynamo", "triton"}):
             gc.freeze()
 
     atexit.register(freeze)

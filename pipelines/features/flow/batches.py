@@ -9,11 +9,11 @@ import os
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager
-from functools import cache, partial
+from functools import cache
 from itertools import groupby, islice
 from typing import NamedTuple, cast
 
-from pipelines.features.flow.methods import with_restarts
+from pipelines.features.flow.methods import PairSolver, with_restarts
 from pipelines.io.arrays import GrayArray, GrayPair
 from pipelines.io.command import log
 from pipelines.io.errors import MissingGpuError, UnreadableVideoError
@@ -31,7 +31,7 @@ Source = AbstractContextManager[Video]
 
 
 class Solver(NamedTuple):
-    solve: Callable[[Sequence[GrayPair], Sequence[FlowArray]], list[FlowArray]]
+    solve: PairSolver
     batch_size: Callable[[Size], int]
     num_batches: Callable[[Size], int]  # At once. It raises if the size doesn't fit.
 
@@ -99,10 +99,12 @@ def solved_ahead[Flow: FlowStream | None](
         return
     solver = build_solver(config.tvl1)
     num_batches = min(map(solver.num_batches, set(sizes)), default=1)
-    solve = partial(solver.solve, starts=())
-    if config.source == "tvl1-dis":
-        num_threads = math.ceil(flow_threads() / num_batches)
-        solve = partial(with_restarts, solver.solve, num_threads=num_threads)
+
+    def solve(pairs: Sequence[GrayPair]) -> list[FlowArray]:
+        if config.source == "tvl1":
+            return solver.solve(pairs, ())
+        return with_restarts(solver.solve, pairs, math.ceil(flow_threads() / num_batches))
+
     videos = (_decoded(source, offset, solver) for source in sources.values())
     with closing(chained(videos, min(flow_threads(), MAX_DECODERS))) as decoded:
         batches = (_solved(batch, solve) for batch in _batches(decoded, solver))

@@ -54,7 +54,7 @@ MAP_KINDS = {
 }
 
 
-def _magnitude(x: MapArray, y: MapArray) -> MapArray:
+def _magnitude(x: cv2.typing.MatLike, y: cv2.typing.MatLike) -> MapArray:
     """Call `cv2.magnitude` with an aligned output, since its rounding depends on that address."""
     memory = np.empty(x.size + 16, np.float32)
     skip = -(memory.ctypes.data // memory.itemsize) % 16

@@ -38,7 +38,7 @@ class GpuSolver:
         # PyTorch caches memory per stream, so all shards use the same streams.
         self._streams = LifoQueue[torch.cuda.Stream]()
         for _ in range(NUM_STREAMS):
-            self._streams.put(torch.cuda.Stream(device))
+            self._streams.put(torch.cuda.Stream(device))  # type: ignore[no-untyped-call]
         blank = np.zeros((tvl1.MIN_LEVEL_PX, tvl1.MIN_LEVEL_PX), np.uint8)
         self.solve([(blank, blank)])
 
@@ -68,7 +68,7 @@ class GpuSolver:
                 flow = solve_pairs(pairs, starts, self._parameters, self._device)
                 on_host = flow.to("cpu", non_blocking=True)
                 # Waiting for the stream itself would keep a core busy.
-                copied = torch.cuda.Event(blocking=True)
+                copied = torch.cuda.Event(blocking=True)  # type: ignore[no-untyped-call]
                 copied.record()
                 copied.synchronize()
             return [*on_host.numpy()]
@@ -110,7 +110,7 @@ def _refined(flow: Tensor, frames: Tensor, memory: Tensor, parameters: Tvl1Param
     num_pairs, _, height, width = frames.shape
     shape = num_pairs, NUM_PLANES.value, _stride((height, width))
     planes = memory[: math.prod(shape)].view(shape).zero_()
-    grids = planes[..., : height * width].unflatten(2, (height, width))
+    grids = planes[..., : height * width].view(*shape[:2], height, width)
     grids[:, : FIRST.value], grids[:, FIRST.value : NEXT.value + 1] = flow, frames
     padded = functional.pad(frames[:, 1], (1, 1, 1, 1), "replicate").mul_(0.5)
     torch.sub(padded[:, 1:-1, 2:], padded[:, 1:-1, :-2], out=grids[:, NEXT.value + 1])

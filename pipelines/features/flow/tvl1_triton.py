@@ -28,7 +28,8 @@ def _median(plane: tl.tensor, i: tl.tensor, level: tl.tuple, radius: tl.constexp
             value = tl.load(row + tl.minimum(tl.maximum(i % width + dx, 0), width - 1))
             merged = (-infinity,)
             for k in tl.static_range(1, len(ordered)):
-                merged += (tl.minimum(tl.maximum(value, ordered[k - 1]), ordered[k]),)
+                kth = tl.minimum(tl.maximum(value, ordered[k - 1]), ordered[k])
+                merged += (kth,)  # type: ignore[assignment]
             ordered = merged + (infinity,)  # noqa: RUF005 - Triton can't unpack tuples
     return ordered[len(ordered) // 2]
 

@@ -29,7 +29,7 @@ STAGES = (
     *("frames", "motion", "storage", "trajectories", "clips", "loader", "training"),
     *("samples", "batches", "embed"),
     *("evaluation", "own_clips", "recordings", "labelled_video", "memory", "step_memory"),
-    *("editor", "growth", "forecast", "gpu"),
+    *("editor", "growth", "forecast", "gpu", "gpu_flow"),
 )
 
 log = logging.getLogger(__name__)

@@ -41,12 +41,12 @@ def main(stage: str) -> None:
     # One thread in the peers too.
     cv2.setNumThreads(1)
     torch.set_num_threads(1)
-    has_gpu = stage == "gpu" and torch.cuda.is_available()
+    has_gpu = stage.startswith("gpu") and torch.cuda.is_available()
     importlib.import_module(f"tests.benchmarks.bench_{stage}")
     if has_gpu:
         # Its loaders use all cores.
         os.environ["PIPELINE_NUM_WORKERS"] = str(len(os.sched_getaffinity(0)))
-    elif stage == "gpu":
+    elif stage.startswith("gpu"):
         log.info("%d benchmarks skipped: no GPU in this machine", len(BENCHMARKS))
         BENCHMARKS.clear()
     rows, machine = [], describe_machine(has_gpu)

@@ -29,9 +29,11 @@ from torch.nn import functional
 
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.file_identity import file_digest
+from pipelines.models.device import arithmetic, channels_last, resolve_precision
 from pipelines.models.memory import inference_batch_size
 from pipelines.models.weights import read_state_of
 from pipelines.settings.motion import RaftParameters
+from pipelines.settings.training import Precision
 from pipelines.settings.values import short_side_size
 from pipelines.video.decoding import FlowArray, FrameArray, resized
 
@@ -82,17 +84,20 @@ class RaftNetwork(nn.Module):
         """Estimate flow ``(N, 2, H, W)`` from both images' features and the first one's context.
 
         Only the final estimate is upsampled. ptlflow upsamples after every update, which only
-        training needs.
+        training needs. Under autocast, correlations and coordinates stay float32, as in the
+        official code.
         """
         raft, block = self.module, self.module.update_block
-        correlation = self._correlate(first, second, raft.corr_levels, raft.corr_radius)
+        with torch.autocast("cuda", enabled=False):
+            features = first.float(), second.float()
+            correlation = self._correlate(*features, raft.corr_levels, raft.corr_radius)
         hidden = torch.tanh(context[:, : raft.hidden_dim])
         rest = functional.relu(context[:, raft.hidden_dim :])
         # (x, y) coordinates of the 1/8-resolution grid.
         rows, columns = torch.meshgrid(
             *(torch.arange(side, device=first.device) for side in first.shape[2:]), indexing="ij"
         )
-        start = torch.stack([columns, rows]).to(first).expand(len(first), -1, -1, -1)
+        start = torch.stack([columns, rows]).float().expand(len(first), -1, -1, -1)
         coordinates = start
         for _ in range(num_updates):
             motion = block.encoder(coordinates - start, correlation(coordinates))
@@ -183,13 +188,24 @@ class _Encoded(NamedTuple):
 
 
 class RaftFlow:
-    """Streaming RAFT inference on the frames of a video."""
+    """Streaming RAFT inference on the frames of a video.
+
+    The precision `auto` is float16, as in the official code, on GPUs that train in half precision.
+    """
 
     def __init__(
-        self, network: RaftNetwork, parameters: RaftParameters, device: torch.device
+        self,
+        network: RaftNetwork,
+        parameters: RaftParameters,
+        device: torch.device,
+        precision: Precision = "auto",
     ) -> None:
         self._network, self._parameters, self._device = network, parameters, device
+        self._precision = resolve_precision(precision, device)
         network.module.to(device)
+        if self._precision != "float32":
+            self._precision = "float16" if precision == "auto" else precision
+            channels_last(network.module)
 
     def stream(self, frames: Iterable[FrameArray], offset: int = 1) -> Iterator[FlowArray]:
         """Yield the flow from each frame t to frame t + `offset`, in order.
@@ -222,7 +238,7 @@ class RaftFlow:
         height, width, _ = frames[0].shape
         size = _input_size((height, width), self._parameters.short_side_px)
         small = np.stack([resized(frame, *size) for frame in frames])
-        with torch.inference_mode():
+        with torch.inference_mode(), arithmetic(self._precision, self._device):
             images = torch.from_numpy(small).to(self._device).permute(0, 3, 1, 2).float()
             images = 2 * (images / 255) - 1
             padding = padding_of(images.shape[-2], images.shape[-1])
@@ -232,7 +248,7 @@ class RaftFlow:
     def _flows(
         self, pairs: Sequence[tuple[_Encoded, _Encoded]], size: tuple[int, int]
     ) -> list[FlowArray]:
-        with torch.inference_mode():
+        with torch.inference_mode(), arithmetic(self._precision, self._device):
             first = torch.stack([pair[0].features for pair in pairs])
             second = torch.stack([pair[1].features for pair in pairs])
             context = self._network.module.cnet(torch.stack([pair[0].image for pair in pairs]))

@@ -87,6 +87,14 @@ def test_resized_frames_give_flow_in_their_own_pixels():
     np.testing.assert_allclose(flow, np.full((2, 32, 64), 0.25), atol=1e-6)
 
 
+def rubber_whale(folder):
+    """Return the Middlebury pair in RGB, its true flow, and where that is known."""
+    paths = (folder / f"rubberwhale{number}.png" for number in (1, 2))
+    frames = [cv2.cvtColor(cv2.imread(str(path)), cv2.COLOR_BGR2RGB) for path in paths]
+    truth = cv2.readOpticalFlow(str(folder / "rubberwhale.flo")).transpose(2, 0, 1)
+    return frames, truth, (np.abs(truth) < 1e9).all(axis=0)
+
+
 def end_point_error(flow: np.ndarray, truth: np.ndarray, known: np.ndarray) -> float:
     return float(np.hypot(*(flow - truth))[known].mean())
 
@@ -94,14 +102,7 @@ def end_point_error(flow: np.ndarray, truth: np.ndarray, known: np.ndarray) -> f
 @pytest.mark.slow
 def test_small_weights_reach_their_error_on_rubber_whale(shared_data):
     weights = shared_data / "weights" / "raft-small.pth"
-    frames = [
-        cv2.cvtColor(
-            cv2.imread(str(shared_data / "flow" / f"rubberwhale{n}.png")), cv2.COLOR_BGR2RGB
-        )
-        for n in (1, 2)
-    ]
-    truth = cv2.readOpticalFlow(str(shared_data / "flow" / "rubberwhale.flo")).transpose(2, 0, 1)
-    known = (np.abs(truth) < 1e9).all(axis=0)
+    frames, truth, known = rubber_whale(shared_data / "flow")
     parameters = RaftParameters("small", 20, weights=str(weights))
     raft, record = build_raft(parameters, CPU)
 
@@ -151,6 +152,20 @@ def test_the_gpu_agrees_with_the_cpu(shared_data):
         flows[name] = np.stack(list(raft.stream(frames, -5)))
 
     assert np.hypot(*(flows["cuda"] - flows["cpu"]).transpose(1, 0, 2, 3)).mean() < 0.05
+
+
+@pytest.mark.gpu
+@pytest.mark.skipif(not torch.cuda.is_available(), reason="no GPU in this machine")
+def test_half_precision_keeps_the_error_on_rubber_whale(shared_data):
+    frames, truth, known = rubber_whale(shared_data / "flow")
+    errors = []
+    for precision in ("auto", "float32"):
+        network = RaftNetwork("small")
+        load_weights(network.module, "small", str(shared_data / "weights" / "raft-small.pth"))
+        raft = RaftFlow(network, RaftParameters("small", 20), torch.device("cuda"), precision)
+        errors.append(end_point_error(*raft.stream(frames), truth, known))
+
+    assert errors[0] == pytest.approx(errors[1], rel=0.02)
 
 
 @pytest.fixture(scope="module")

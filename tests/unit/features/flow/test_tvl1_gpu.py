@@ -8,7 +8,6 @@ from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from functools import partial
 from itertools import pairwise
 
-import cv2
 import numpy as np
 import pytest
 import torch
@@ -18,8 +17,9 @@ from pipelines.features.flow.tvl1 import Tvl1Solver
 from pipelines.io.errors import ConfigError
 from pipelines.io.memory_budget import VARIABLE
 from pipelines.settings.motion import Tvl1Parameters
+from pipelines.video.decoding import grey
 from tests.unit.features.flow.conftest import moving, textured
-from tests.unit.features.flow.test_raft import end_point_error
+from tests.unit.features.flow.test_raft import end_point_error, rubber_whale
 
 triton = pytest.importorskip("triton")
 
@@ -125,14 +125,6 @@ def test_a_pairs_flow_does_not_depend_on_its_batch(solve):
     np.testing.assert_array_equal(together[1], solve(pairs[1:2], parameters)[0])
 
 
-def rubber_whale(folder):
-    """Return the Middlebury pair, its true flow, and where that is known."""
-    paths = (folder / f"rubberwhale{number}.png" for number in (1, 2))
-    pair = tuple(cv2.cvtColor(cv2.imread(str(path)), cv2.COLOR_BGR2GRAY) for path in paths)
-    truth = cv2.readOpticalFlow(str(folder / "rubberwhale.flo")).transpose(2, 0, 1)
-    return pair, truth, (np.abs(truth) < 1e9).all(axis=0)
-
-
 @pytest.mark.parametrize(
     "solve",
     # The interpreter takes over three minutes.
@@ -140,7 +132,8 @@ def rubber_whale(folder):
     indirect=True,
 )
 def test_the_error_on_rubber_whale_is_the_cpus(solve, shared_data):
-    pair, truth, known = rubber_whale(shared_data / "flow")
+    frames, truth, known = rubber_whale(shared_data / "flow")
+    pair = tuple(map(grey, frames))
     error = partial(end_point_error, truth=truth, known=known)
 
     (found,), (expected,) = (f([pair], Tvl1Parameters()) for f in (solve, on_cpu))

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Sequence
 from queue import LifoQueue
+from typing import cast
 
 import numpy as np
 import torch
@@ -34,7 +35,7 @@ class GpuSolver:
 
     def __init__(self, parameters: Tvl1Parameters, device: torch.device) -> None:
         self._parameters, self._device = parameters, device
-        self._budget_gb = budget_gb(device) or math.inf
+        self._budget_gb = cast(float, budget_gb(device))  # Only a CPU's may be unknown.
         # PyTorch caches memory per stream, so all shards use the same streams.
         self._streams = LifoQueue[torch.cuda.Stream]()
         for _ in range(NUM_STREAMS):

@@ -105,8 +105,8 @@ def raft():
     """With random weights."""
     frames = [*moving_texture(RAFT_PAIRS + 1, RAFT_SIZE, 0)]
 
-    def pairs(*precision):
-        flow = RaftFlow(RaftNetwork("things"), RaftParameters(), torch.device("cuda"), *precision)
+    def pairs(precision):
+        flow = RaftFlow(RaftNetwork("things"), RaftParameters(), torch.device("cuda"), precision)
         return rate(lambda: [*flow.stream(frames)], RAFT_PAIRS)
 
-    return Contest(pairs(), pairs("float32"), 3)
+    return Contest(pairs("float16"), pairs("float32"), 3)

@@ -29,8 +29,9 @@ from torch.nn import functional
 
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.file_identity import file_digest
-from pipelines.models.device import arithmetic, channels_last, resolve_precision
+from pipelines.models.device import arithmetic
 from pipelines.models.memory import inference_batch_size
+from pipelines.models.preparation import prepare_network
 from pipelines.models.weights import read_state_of
 from pipelines.settings.motion import RaftParameters
 from pipelines.settings.training import Precision
@@ -190,7 +191,7 @@ class _Encoded(NamedTuple):
 class RaftFlow:
     """Streaming RAFT inference on the frames of a video.
 
-    The precision `auto` is float16, as in the official code, on GPUs that train in half precision.
+    Jobs use float32. `make bench` compares it with float16, the official code's mixed precision.
     """
 
     def __init__(
@@ -198,14 +199,10 @@ class RaftFlow:
         network: RaftNetwork,
         parameters: RaftParameters,
         device: torch.device,
-        precision: Precision = "auto",
+        precision: Precision = "float32",
     ) -> None:
         self._network, self._parameters, self._device = network, parameters, device
-        self._precision = resolve_precision(precision, device)
-        network.module.to(device)
-        if self._precision != "float32":
-            self._precision = "float16" if precision == "auto" else precision
-            channels_last(network.module)
+        self._precision = prepare_network(network.module, device, precision, is_brief=True)
 
     def stream(self, frames: Iterable[FrameArray], offset: int = 1) -> Iterator[FlowArray]:
         """Yield the flow from each frame t to frame t + `offset`, in order.

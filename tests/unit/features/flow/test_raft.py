@@ -159,7 +159,7 @@ def test_the_gpu_agrees_with_the_cpu(shared_data):
 def test_half_precision_keeps_the_error_on_rubber_whale(shared_data):
     frames, truth, known = rubber_whale(shared_data / "flow")
     errors = []
-    for precision in ("auto", "float32"):
+    for precision in ("float16", "float32"):
         network = RaftNetwork("small")
         load_weights(network.module, "small", str(shared_data / "weights" / "raft-small.pth"))
         raft = RaftFlow(network, RaftParameters("small", 20), torch.device("cuda"), precision)

@@ -230,9 +230,10 @@ class RecipeConfig(Config):
     # Checkpoint to use: the `best` on the validation set, or the `last`.
     checkpoint: Literal["best", "last"] = "best"
     grad_accum_steps: Count = 1  # Gradient accumulation: batches per optimiser step.
-    # Precision of the forward and backward pass; weights stay float32. The full-size presets have
-    # `auto`: bfloat16 on a GPU that has it, and otherwise float32. Both half precisions need CUDA.
-    # float16 scales the loss, and is for GPUs without bfloat16, such as the T4 and V100.
+    # Precision of the forward and backward pass; weights stay float32. The full-size presets, `gpu`
+    # and `gpu_pretraining` have `auto`: bfloat16 on a GPU that has it, and otherwise float32. Both
+    # half precisions need CUDA. float16 scales the loss, and is for GPUs without bfloat16, such as
+    # the T4 and V100.
     precision: Precision = "float32"
     clip_grad_norm: Positive | None = None  # Maximum gradient norm; null disables clipping.
 

@@ -5,7 +5,7 @@ frames: {size: [128, 171], target_fps: 12.5, max_frames: null}
 clips: {num_frames: 16, crop_px: 112}
 backbones: {motion: r2plus1d-18, appearance: r2plus1d-18}
 training:
-  common: {optimizer: {learning_rate: 0.001}}
+  common: {precision: auto, optimizer: {learning_rate: 0.001}}
   self_training: {schedule: &long {unit: epochs, length: 1000, warmup: 50, validate_every: 50}}
 pretraining:
   mosi:

@@ -55,7 +55,7 @@ class Plan:
         paths = map(relative, config_files)
         self.config_files = [path for path in paths if path != "config.yaml"]
         self.datasets = Datasets(settings, is_main_process)
-        self.stages: Stages = StagesInAnyPrecision()
+        self.stages: Stages = StagesInAnyPrecision(settings.is_precision_set)
         # Names of the table rows that can't be measured, keyed by "table: reason".
         self.missing_rows: dict[str, dict[str, None]] = {}
         # Settings of the measured rows, keyed by "result/row".

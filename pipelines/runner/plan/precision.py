@@ -1,4 +1,4 @@
-"""`precision: auto` accepts any precision, so it reuses a project's trainings in float32."""
+"""Reuse a project's trainings in another precision, unless the user has chosen one."""
 
 import copy
 from contextlib import suppress
@@ -10,22 +10,38 @@ from pipelines.settings.sections import merged
 
 
 class StagesInAnyPrecision(Stages):
-    """Stages that keep their hash for float32 if their training has started or finished in it."""
+    """Stages that keep their hash for another precision, if their training has begun in it.
+
+    `auto` accepts float32 and bfloat16. A small preset's float32 accepts only the bfloat16 in which
+    the same job last ran, as under the GPU profiles of 0.17.
+    """
+
+    def __init__(self, is_precision_set: bool) -> None:
+        super().__init__()
+        self._is_precision_set = is_precision_set
 
     def register(self, call: str, stage: Stage, folder: str) -> str:
         address = super().register(call, stage, folder)
-        is_automatic = stage.settings.get("recipe", {}).get("precision") == "auto"
-        if not is_automatic or self[address] is not stage or address in self._used:
+        precision = stage.settings.get("recipe", {}).get("precision")
+        is_open = precision == "auto" or (precision == "float32" and not self._is_precision_set)
+        if not is_open or self[address] is not stage:
             return address
-        in_float32 = copy.copy(stage)
-        in_float32.settings = merged(stage.settings, {"recipe": {"precision": "float32"}})
-        former = in_float32.address()
+        half, full = _in_precision(stage, "bfloat16"), _in_precision(stage, "float32")
+        accepted = [stage, full, half] if precision == "auto" else []
+        if half.address() == self.last.get(call):
+            accepted.insert(0, half)
+        kept = next((one for one in accepted if self._has_begun(one.address(), folder)), stage)
+        if kept is stage:
+            return address
+        kept_address = super().register(call, kept, folder)
+        if address not in self.planned.values():
+            del self[address]
+        return kept_address
+
+    def _has_begun(self, address: str, folder: str) -> bool:
         # Users may delete a finished training's folder, and keep the results that derive from it.
-        is_deleted = former in self.last.values() and not Path(folder, former).exists()
-        if former not in self._used and not is_deleted:
-            return address
-        del self[address]
-        return super().register(call, in_float32, folder)
+        is_deleted = address in self.last.values() and not Path(folder, address).exists()
+        return address in self._used or is_deleted
 
     @cached_property
     def _used(self) -> set[str]:
@@ -41,3 +57,9 @@ class StagesInAnyPrecision(Stages):
             for address, folder in folders.items()
             if any(file.suffix in (".csv", ".parquet", ".pt") for file in folder.rglob("*"))
         )
+
+
+def _in_precision(stage: Stage, precision: str) -> Stage:
+    other = copy.copy(stage)
+    other.settings = merged(stage.settings, {"recipe": {"precision": precision}})
+    return other

@@ -1,6 +1,5 @@
 # These settings fit one machine with one GPU and a small disk; see docs/costs.md#storage.
-# They apply to all presets, whose results then differ from those with JPEG frames or another precision.
+# A project keeps the codec of the frames that it has stored, so they repeat no finished job.
 compute: {device: cuda}
 # Flow needs no entry: the full-size presets already store new flow and motion maps as JPEG.
 storage: {large_datasets: h264}
-set: training.common.precision=bfloat16

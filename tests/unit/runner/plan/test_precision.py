@@ -1,10 +1,12 @@
-"""Which precision the presets have, and which trainings in float32 `precision: auto` reuses."""
+"""Which precision the presets have, and which trainings in another precision a project reuses."""
 
 import shutil
 from pathlib import Path
 
 import pytest
+import yaml
 
+from pipelines.io.provenance import project_folder
 from pipelines.runner.plan import evaluation
 from pipelines.settings.presets import FULL_SIZE_PRESETS
 from pipelines.settings.sections import leaves
@@ -12,25 +14,27 @@ from pipelines.settings.sections import leaves
 pytestmark = pytest.mark.slow
 
 AUTO, FLOAT32 = "training.common.precision=auto", "training.common.precision=float32"
+BFLOAT16 = "training.common.precision=bfloat16"
+GPU_PRESETS = (*FULL_SIZE_PRESETS, "gpu", "gpu_pretraining")
 
 
-@pytest.mark.parametrize("preset", [*FULL_SIZE_PRESETS, "demo", "gpu", "laptop"])
+@pytest.mark.parametrize("preset", [*GPU_PRESETS, "demo", "cpu", "laptop"])
 @pytest.mark.parametrize("changes", ["", FLOAT32])
-def test_only_full_size_presets_let_the_job_decide(make_plan, preset, changes):
+def test_only_gpu_presets_let_the_job_decide(make_plan, preset, changes):
     values = make_plan(set=changes).settings.presets[preset]
 
     sections = {key: values[key] for key in ("training", "pretraining", "evaluation")}
     precisions = {value for path, value in leaves(sections) if path.endswith(".precision")}
 
-    assert precisions == {"auto" if preset in FULL_SIZE_PRESETS and not changes else "float32"}
+    assert precisions == {"auto" if preset in GPU_PRESETS and not changes else "float32"}
 
 
 @pytest.fixture
 def planned(make_plan):
     """Plan MotionFit as a real run does; return the folder and precision of each training."""
 
-    def plan_run(changes):
-        plan = make_plan(set=changes)
+    def plan_run(changes="", preset="smoke", **config):
+        plan = make_plan(set=changes, targets={"smoke": {"preset": preset}}, **config)
         plan.stages.save(evaluation.test_model(plan, "smoke", "motionfit", "split1", 0, "test"))
         plan.stages.remember_start()
         stages = (plan.stages[address] for address in plan.stages.planned.values())
@@ -80,3 +84,44 @@ def test_an_explicit_precision_reuses_no_automatic_training_and_replaces_none(pl
 
     assert precisions(explicit) == ["float32"] * 3
     assert planned(AUTO) == automatic
+
+
+def finish(stages):
+    (stages["test_model"][0] / "test.parquet").touch()
+    return stages
+
+
+def profile(name):
+    path = project_folder() / f"workflow/profiles/{name}/settings.yaml"
+    return yaml.safe_load(path.read_text()) if name else {}
+
+
+@pytest.mark.parametrize("preset", ["paper", "gpu", "smoke"])
+@pytest.mark.parametrize(("first", "second"), [("", "1_gpu"), ("1_gpu", ""), ("8_gpus", "1_gpu")])
+def test_adding_or_dropping_a_profile_keeps_every_hash(planned, preset, first, second):
+    before = finish(planned(preset=preset, **profile(first)))
+
+    assert planned(preset=preset, **profile(second)) == before
+
+
+@pytest.mark.parametrize(
+    ("preset", "former"),
+    [("paper", BFLOAT16), ("gpu", BFLOAT16), ("gpu", FLOAT32), ("smoke", BFLOAT16)],
+)
+def test_a_preset_keeps_what_it_or_a_profile_of_0_17_has_trained(planned, preset, former):
+    before = finish(planned(former, preset, **profile("1_gpu")))
+
+    assert planned(preset=preset, **profile("1_gpu")) == planned(preset=preset) == before
+
+
+def test_a_finished_table_in_bfloat16_outranks_an_earlier_automatic_teacher(planned):
+    (planned(AUTO)["train_teacher"][0] / "model.pt").touch()
+    before = finish(planned(BFLOAT16))
+
+    assert planned(AUTO) == before
+
+
+def test_an_explicit_float32_reuses_no_training_in_bfloat16(planned):
+    finish(planned(BFLOAT16))
+
+    assert precisions(planned(FLOAT32)) == ["float32"] * 3

@@ -38,7 +38,8 @@ rule extract_edges:
         "logs/flow/extract_edges/{stage}-{dataset}-shard-{shard}.log",
     benchmark:
         "benchmarks/flow/extract_edges/{stage}-{dataset}-shard-{shard}.tsv"
-    priority: small_datasets_first()
+    # After the flow: on a GPU, only consecutive jobs of one rule share a process.
+    priority: small_datasets_first(bonus=-0.25)
     conda:
         ENVIRONMENT
     resources:

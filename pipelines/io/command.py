@@ -21,6 +21,7 @@ from pipelines.io.errors import WORKFLOW_VARIABLE, ConfigError, ContractError, P
 from pipelines.io.exiting import exit_quickly
 from pipelines.io.memory_budget import explained_full_gpu
 from pipelines.io.provenance import git_revision, library_versions, module_of, results_version
+from pipelines.io.shared_process import command_lines
 from pipelines.io.system import end_with, stop_at_once_on_interrupt
 
 log = logging.getLogger("pipelines")
@@ -169,7 +170,7 @@ def run(
     """Parse the command line and call `main` with the arguments.
 
     A `PipelineError` is logged as one line and exits with code 1. Any other exception is a bug and
-    keeps its traceback.
+    keeps its traceback. In a shared process, `main` is called once for each job.
     """
     exit_quickly()
     if opencv := sys.modules.get("cv2"):
@@ -193,7 +194,8 @@ def run(
             if isinstance(takes, argparse.ArgumentParser):
                 main(takes.parse_args())
             else:
-                main(read_arguments(takes, sys.argv[1:]))
+                for arguments in command_lines():
+                    main(read_arguments(takes, arguments))
     except KeyboardInterrupt:
         if workflow_id and stop_workers():
             os._exit(130)  # Exit at once: a thread may be stuck reading from a killed worker.

@@ -10,8 +10,9 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -21,7 +22,7 @@ from snakemake.benchmark import benchmarked
 from snakemake.exceptions import RuleException
 from snakemake.shell import shell
 
-from pipelines.io import shared_imports
+from pipelines.io import shared_imports, shared_process
 from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import WORKFLOW_VARIABLE
 from pipelines.io.gpu_slots import visible_gpus
@@ -59,6 +60,10 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
         has_sockets = variables[WORKERS] != "0" and not IS_WINDOWS
         if has_sockets and len(os.fsencode(Path(folder).absolute())) > MAX_TMPDIR_BYTES:
             variables["TMPDIR"] = DEFAULT_TMP
+    is_on_gpu = _uses_gpu(job["resources"], variables)
+    is_shared = is_on_gpu and "shard" in job["wildcards"].keys()  # noqa: SIM118 - not a dictionary
+    if is_on_gpu and not is_shared:
+        shared_process.end_idle()
     has_environment = job["conda_env"] or job["container_img"] or job["env_modules"]
     if not has_environment:
         words[0] = sys.executable
@@ -76,8 +81,8 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
         output = log.open("wb")
     except OSError as error:
         raise RuleException(f"cannot write {log}: {error.strerror}", rule=rule) from None
+    run = _choose_runner(shlex.split(line), variables, is_on_gpu, is_shared)
     with output:
-        run = _run_forked if _can_fork(shlex.split(line), job["resources"], variables) else _run
         exit_code = run(words, os.environ | variables, output, job["bench_record"])
     if exit_code:
         raise RuleException(f"{COMMAND_FAILED} {exit_code}", rule=rule)
@@ -101,18 +106,23 @@ def _device_variables(variables: Mapping[str, str], resources: Mapping[str, Any]
     return {}
 
 
-def _can_fork(
-    words: Sequence[str], resources: Mapping[str, Any], variables: Mapping[str, str]
-) -> bool:
-    """Return whether the fork server can run a job: one CPU process without a user's code."""
-    if shared_imports.ADDRESS not in os.environ or not words[2].startswith("pipelines."):
+def _uses_gpu(resources: Mapping[str, Any], variables: Mapping[str, str]) -> bool:
+    device = variables.get("PIPELINE_DEVICE", "auto")
+    if not requests_gpu(resources) or device == "cpu":
         return False
-    if any(_has_own_code(word) for word in words[3:4]):
-        return False
-    if not requests_gpu(resources):
-        return True
-    device = variables["PIPELINE_DEVICE"]
-    return device == "cpu" or (device == "auto" and not visible_gpus())
+    return device == "cuda" or bool(visible_gpus())
+
+
+def _choose_runner(
+    words: Sequence[str], variables: Mapping[str, str], is_on_gpu: bool, is_shared: bool
+) -> Callable[..., int]:
+    """Return how to run a job. The fork server takes only CPU jobs without a user's code."""
+    has_own_code = any(_has_own_code(word) for word in words[3:4])
+    if is_shared:
+        # A user's code may keep state, so each of its stages gets a new process.
+        return partial(_run_shared, kind=(words[: 4 if has_own_code else 3], variables))
+    can_fork = shared_imports.ADDRESS in os.environ and words[2].startswith("pipelines.")
+    return _run_forked if can_fork and not is_on_gpu and not has_own_code else _run
 
 
 def _has_own_code(first_argument: str) -> bool:
@@ -130,6 +140,17 @@ def _run(
     )
     with measured(process.pid, record):
         return process.wait()
+
+
+def _run_shared(
+    words: Sequence[str],
+    environment: dict[str, str],
+    output: BinaryIO,
+    record: Snakemake,
+    kind: object,
+) -> int:
+    with measured(None, record):
+        return shared_process.run_shared(words, environment, output, kind)
 
 
 def _run_forked(
@@ -187,15 +208,15 @@ def within_limit(words: Sequence[str], file: Path, limit: int = MAX_COMMAND_LENG
 
 
 @contextmanager
-def measured(pid: int, record: Snakemake, fork_pid: int = 0) -> Iterator[None]:
+def measured(pid: int | None, record: Snakemake, fork_pid: int = 0) -> Iterator[None]:
     """Fill a job's benchmark record, with the exact CPU time on Linux.
 
     Snakemake mostly samples the process tree only twice a minute, and so misses the end of each
     job. On Windows, where sampling can fail with a warning each time, only the duration is
     recorded. If the fork server runs the job on behalf of `pid`, `fork_pid` is the process to
-    measure.
+    measure. A job without a process of its own also records only its duration.
     """
-    if IS_WINDOWS:
+    if IS_WINDOWS or pid is None:
         # `process_gone` suppresses Snakemake's warning about missing (NA) measurements.
         start, record.process_gone = time.monotonic(), True
         yield

@@ -28,6 +28,7 @@ pytestmark = pytest.mark.slow
 PROFILE = "--workflow-profile", str(REPOSITORY / "workflow/profiles/1_gpu"), "--cores", "2"
 PROTOCOLS = yaml.safe_load((REPOSITORY / "workflow/protocols.yaml").read_text())
 RECIPES = [*yaml.safe_load((REPOSITORY / "workflow/presets/paper.yaml").read_text())["pretraining"]]
+BFLOAT16 = "training.common.precision=bfloat16"
 SHORT_CLIPS = {"evaluation.clips.num_frames": 16, "evaluation.clips.stride": 1}
 TABLE5 = ["random", "appearance", "mers", "mars", "motionfit"]
 DETECTIONS = "results/evaluation/action_smoke/random/split1/seed0/detections.parquet"
@@ -66,6 +67,7 @@ def write_project(folder):
     raft = {"variant": "small", "num_updates": 1, "weights": "raft.pth", "short_side_px": 128}
     config["presets"]["smoke"] = {
         "looks": "",
+        "training": {"common": {"precision": "auto"}},
         "validation": {"fraction": 0.5},
         "image_teacher": {"network": str(write_image_network(folder / "tiny-images"))},
         "motion": {"edges": {"flow": "raft"}, "raft": raft},
@@ -166,7 +168,9 @@ def test_actions_are_detected_and_only_another_recipe_trains_again(finished):
 def test_each_job_that_holds_the_gpu_computes_on_it(simulated, rule):
     reports = [reports_of(log) for log in logs_of(simulated, rule)]
 
-    assert reports
+    assert any(reports)
+    if "shard" in next(simulated.folder.glob(f"logs/*/{rule}/*.log")).name:
+        reports = filter(None, reports)  # A shared process reports in its last shard's log.
     assert all(len(report) == 1 and report[0]["convolutions"] for report in reports)
 
 
@@ -244,7 +248,7 @@ def test_a_mistake_that_a_cpu_hides_fails_its_job(simulated, tmp_path):
     [
         ("Tesla V100", "", ("Tesla V100", "sm_70", "docs/gpu.md")),
         ("RTX 3090", "", ("RTX 3090", "535.183.01", "580")),
-        ("Tesla T4", "", ("Tesla T4", "training.common.precision=float16")),
+        ("Tesla T4", f"set={BFLOAT16}", ("Tesla T4", "training.common.precision=float16")),
         ("RTX 4090", "set=compute.num_processes=2", ("compute.num_processes",)),
         (None, "set=training.common.precision=float32", ("CUDA_VISIBLE_DEVICES",)),
     ],

@@ -49,7 +49,7 @@ def run(code, record=None, device="auto", launcher="", **resources):
     """Return a job's exit code and the last line of its log."""
     command = f"python {launcher} -m pipelines.probe {{code}}"
     rule = SimpleNamespace(shellcmd=command, name="probe", lineno=1, snakefile="Snakefile")
-    job = dict.fromkeys(["conda_env", "container_img", "env_modules"])
+    job = dict.fromkeys(["conda_env", "container_img", "env_modules"]) | {"wildcards": {}}
     job |= {"log": ["job.log"], "threads": 3, "resources": resources, "code": code}
     exit_code = 0
     try:

@@ -21,7 +21,7 @@ ECHO = "import json, os, sys; print(json.dumps([sys.argv[1:], os.environ['COLOUR
 
 def run(command, log, environment=(), **variables):
     rule = SimpleNamespace(shellcmd=command, name="echo", lineno=1, snakefile="Snakefile")
-    job = dict.fromkeys(["conda_env", "container_img", "env_modules"])
+    job = dict.fromkeys(["conda_env", "container_img", "env_modules"]) | {"wildcards": {}}
     job |= {"log": [str(log)], "threads": 1, "resources": {}, "bench_record": BenchmarkRecord()}
     run_job(rule, job | variables, {"COLOUR": "blue", **dict(environment)})
 

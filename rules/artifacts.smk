@@ -11,6 +11,8 @@ rule extract_images:
     benchmark:
         "benchmarks/artifacts/extract_images/{stage}-{images}-{dataset}-shard-{shard}.tsv"
     priority: computed(artifacts.images_priority)
+    group:
+        session.shard_group("extract_images")
     conda:
         ENVIRONMENT
     resources:

@@ -214,6 +214,11 @@ def figure(path, category, label):
     return {"png": png, "svg": f"results/figures/{path}.svg"}
 
 
+# The limit applies within each cluster job; see pipelines/runner/shard_groups.py.
+resource_scopes:
+    shard_slots="local",
+
+
 wildcard_constraints:
     **patterns,
 

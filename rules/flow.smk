@@ -12,6 +12,8 @@ rule extract_flow:
     benchmark:
         "benchmarks/flow/extract_flow/{stage}-{dataset}-shard-{shard}.tsv"
     priority: small_datasets_first()
+    group:
+        session.shard_group("extract_flow")
     conda:
         ENVIRONMENT
     resources:
@@ -40,6 +42,8 @@ rule extract_edges:
         "benchmarks/flow/extract_edges/{stage}-{dataset}-shard-{shard}.tsv"
     # After the flow: on a GPU, only consecutive jobs of one rule share a process.
     priority: small_datasets_first(bonus=-0.25)
+    group:
+        session.shard_group("extract_edges")
     conda:
         ENVIRONMENT
     resources:

@@ -120,6 +120,8 @@ rule encode_frames:
         "logs/pretraining/encode_frames/{stage}-{dataset}-shard-{shard}.log",
     benchmark:
         "benchmarks/pretraining/encode_frames/{stage}-{dataset}-shard-{shard}.tsv"
+    group:
+        session.shard_group("encode_frames")
     conda:
         ENVIRONMENT
     threads: NETWORK_THREADS

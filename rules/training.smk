@@ -44,6 +44,8 @@ rule extract_features:
     benchmark:
         "benchmarks/training/extract_features/{stage}-{teacher}-{dataset}-shard-{shard}.tsv"
     priority: in_table_order
+    group:
+        session.shard_group("extract_features")
     conda:
         ENVIRONMENT
     threads: NETWORK_THREADS

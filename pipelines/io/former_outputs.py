@@ -59,12 +59,12 @@ class FormerOutputs:
         for kind in RECORDS:
             digest_path(self._first, kind).unlink(missing_ok=True)
 
-    def keep(self, reports: Mapping[str, Path], is_network: bool) -> None:
+    def keep(self, reports: Mapping[str, Path], is_network: bool, may_copy: bool = False) -> None:
         """Keep the job's current outputs as a former version, with `reports` such as its `LOG`.
 
         If the job trains a network, its whole folder is kept, with training curves and intermediate
-        checkpoints. On a file system without hard links, networks are copied, and shards are not
-        kept.
+        checkpoints. On a file system without hard links, networks are copied, and shards are kept
+        only if `may_copy`.
         """
         finished = time.localtime(self._first.stat().st_mtime)
         version = self._folder / time.strftime(VERSION_FORMAT, finished)
@@ -73,7 +73,7 @@ class FormerOutputs:
             kept = version / file.relative_to(self._base)
             if _link(file, kept):
                 continue
-            if not is_network:
+            if not (is_network or may_copy):
                 remove_version(version)
                 return
             _copy(file, kept)

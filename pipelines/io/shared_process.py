@@ -80,7 +80,7 @@ def command_lines() -> Iterator[list[str]]:
         yield sys.argv[1:]
         return
     # Take the pipes off the standard streams, which the command and its subprocesses may use.
-    with open(os.dup(0), "rb") as requests, open(os.dup(1), "wb", buffering=0) as replies:
+    with os.fdopen(os.dup(0), "rb") as requests, os.fdopen(os.dup(1), "wb", 0) as replies:
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         os.dup2(2, 1)
         arguments = sys.argv[1:]

@@ -122,6 +122,7 @@ def test_only_the_documented_modules_modify_a_job_or_a_record():
         "jobs",
         "slurm",
         "cores",
+        "shard_groups",
     }
 
 

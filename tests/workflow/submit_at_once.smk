@@ -18,7 +18,7 @@ def submit(scheduler):
     for job in workflow.dag.needrun_jobs():
         job.reset_params_and_resources()  # As the scheduler does.
         if not job.is_local:
-            kinds[job.name, str(dict(job.resources))] = job
+            kinds[job.name, str(dict(job.resources))] = workflow.dag.get_job_group(job) or job
     for job in kinds.values():
         scheduler._executor.run_job(job)
     limits = {name: value for name, value in scheduler.resources.items() if value < sys.maxsize}

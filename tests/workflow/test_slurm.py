@@ -21,6 +21,7 @@ from tests.simulated_cuda.machines import with_gpus
 from tests.workflow.conftest import once
 from tests.workflow.edited_projects import Table5
 from tests.workflow.slurm_cluster import kill_jobs, obstacle, running_cluster, wait_until
+from tests.workflow.test_many_shards import resume_on_cluster, with_teacher, without_features
 from tests.workflow.test_recordings import write_days
 from tests.workflow.workspace import REPOSITORY, TIMEOUT_SECONDS, Workspace, environment
 
@@ -55,7 +56,8 @@ def finished(smoke, tmp_path_factory):
         folder.mkdir()
         outcome = {"obstacle": obstacle()}
         if outcome["obstacle"] is None:
-            outcome |= run_on_cluster(smoke.copy(folder / "work"), folder)
+            shards = without_features(with_teacher(tmp_path_factory), folder / "shards")
+            outcome |= run_on_cluster(smoke.copy(folder / "work"), shards, folder)
         (folder / "outcome.json").write_text(json.dumps(outcome))
 
     folder = once(tmp_path_factory, "slurm", make)
@@ -67,13 +69,14 @@ def finished(smoke, tmp_path_factory):
     return outcome
 
 
-def run_on_cluster(work, folder):
+def run_on_cluster(work, shards, folder):
     """Make one row and the table again on a cluster, then run into a failure there."""
     for made in (*work.folder.glob("results/evaluation/*/random"), "scratch/training", "logs"):
         shutil.rmtree(work.folder / made)
     for table in (work.folder / "results").glob("smoke_table5.*"):
         table.unlink()
     with running_cluster(folder / "cluster") as cluster:
+        resume_on_cluster(shards, on_login_node(shards), *OPTIONS, snakemake=SNAKEMAKE)
         limited = run_into_time_limits(work.copy(folder / "limited"), cluster)
         killed, log = run_and_kill(work, cluster)
         states = cluster.states()

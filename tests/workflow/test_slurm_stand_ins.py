@@ -156,12 +156,13 @@ def submit(workspace, slurm):
         options += "--snakefile", str(Path(__file__).with_name("submit_at_once.smk"))
         answer = work.execute(["snakemake", *files, *options, f"--local-cores={login_cores}"])
         assert answer.returncode == 0, answer.stdout
-        # Only --jobs limits how many run side by side.
-        assert json.loads((work.folder / "limits.json").read_text()) == {"_nodes": 200}
+        # Only --jobs limits how many run side by side. The slots count within a job.
+        limits = json.loads((work.folder / "limits.json").read_text())
+        assert limits == {"_nodes": 200, "shard_slots": 1}
         rows = set()
         for call in (work.folder / "submitted").read_text().splitlines():
             rule, requests = re.search(
-                r"--comment rule_(\w+?)_wildcards\S* (.*) --wrap", call
+                r"--comment rule_(\w+?)(?:_wildcards|\.)\S* (.*) --wrap", call
             ).groups()
             rows.add(f"{rule:26}{re.sub(NO_RESOURCE, '', requests)}")
         return sorted(rows), answer.stdout

@@ -26,6 +26,8 @@ MEASURED = Path(__file__).with_name("measured_throughputs.csv")
 Measured = Mapping[tuple[str, str, str], float]
 # The GPU speed of an unmeasured network is extrapolated from `KNOWN_ON_GPU` by their FLOPs.
 KNOWN_ON_GPU, REFERENCE_GPU = "r2plus1d-18", "NVIDIA H200"
+# Key of the seconds that a GPU job spends on imports, the start of CUDA and compilation.
+GPU_START = "start", "", "gpu"
 
 
 class PlanRow(NamedTuple):
@@ -108,11 +110,12 @@ def speed_of(measured: Measured, work: str, variant: str, device: str) -> float 
         reference = measured.get((work, "any network", device))
         return reference / operations[0] if reference and operations[0] else None
     learning = work.replace("evaluate", "train")
-    reference = measured.get((learning, KNOWN_ON_GPU, "gpu"))
-    if reference is None or operations[0] is None or operations[1] is None:
-        return None
     # The backward pass takes twice as many operations as the forward pass.
-    return reference * operations[1] / operations[0] * (1 if work == learning else 3)
+    from_training = 3 * measured.get((learning, KNOWN_ON_GPU, "gpu"), 0)
+    reference = measured.get((work, KNOWN_ON_GPU, "gpu"), from_training)
+    if not reference or operations[0] is None or operations[1] is None:
+        return None
+    return reference * operations[1] / operations[0]
 
 
 def _gpu_operations(measured: Measured) -> float:
@@ -177,6 +180,8 @@ def _line(jobs: Jobs, videos: Sequence[AnyVideo], measured: Measured) -> dict[st
         return {**line, "remark": "time and disk not estimated"}
     volume = jobs.work.volume(videos)
     hours = _hours_by_device(volume, jobs.repeats, measured)
+    if "gpu" in hours:
+        hours["gpu"] += jobs.num_starts * measured.get(GPU_START, 0) / 3600
     remarks = _remarks_on_hours(volume, hours, measured)
     size = measured.get((*volume.size, "disk")) if volume.size else None
     if volume.size and size is None:

@@ -21,8 +21,9 @@ from pipelines.runner.costs.device_memory import (
     known_budget_gb,
     memory_needs,
 )
-from pipelines.runner.costs.durations import duration, with_start
+from pipelines.runner.costs.durations import START_SECONDS, duration, with_start
 from pipelines.runner.costs.estimates import (
+    GPU_START,
     REFERENCE_GPU,
     Total,
     datasets_of,
@@ -32,7 +33,7 @@ from pipelines.runner.costs.estimates import (
 )
 from pipelines.runner.costs.hardware import flow_slowness, slowness
 from pipelines.runner.costs.job_time import JobTime, describe_data_wait
-from pipelines.runner.costs.planned_work import WORK
+from pipelines.runner.costs.planned_work import WORK, count_starts
 from pipelines.runner.costs.schedule import Demand, Resources, makespan
 from pipelines.runner.costs.work import (
     OTHER_VIDEO,
@@ -125,9 +126,14 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
     seconds = {job: seconds_by_video(plan, job) * slowness() for job in jobs}
     unmeasured = _without_cost_model(jobs)
     times: dict[tuple[Job, bool, bool], JobTime] = {}
+    gpu_starts = defaultdict[Job, float](float)  # Each job's share of a start-up, in seconds.
     for (summary, members), line in zip(groups, table.to_dict("records"), strict=True):
         is_on_gpu = num_gpus > 0 and pd.notna(line["gpu_hours"])
         hours = _local_hours(summary, line, is_on_gpu, compute["jobs_per_gpu"])
+        if pd.notna(line["gpu_hours"]):
+            start = count_starts(summary, members) * measured_throughputs().get(GPU_START, 0)
+            for job in members:
+                gpu_starts[job] += start / len(members)
         if pd.isna(hours):
             unmeasured |= {summary.rule} if summary.work else set()
             continue
@@ -140,14 +146,18 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
             times[key] = times.get(key, JobTime(threads, is_on_gpu)).plus(*job_hours)
     for (job, _, _), time in times.items():
         seconds[job] += 3600 * time.elapsed_hours(compute)
+    durations = {job: with_start(seconds[job]) for job in jobs}
+    if num_gpus:
+        durations |= {job: seconds[job] + START_SECONDS + gpu_starts[job] for job in gpu_starts}
     results, total = Path("results"), Total.of(table)
+    gpu_hours = total.gpu_hours + sum(gpu_starts.values()) / 3600
     generated_gb = sum(_generated_gb(plan, job) for job in jobs if job.name == "generate_demo")
     return Forecast(
-        makespan(jobs, {job: with_start(seconds[job]) for job in jobs}, limits),
+        makespan(jobs, durations, limits),
         _mean_by_rule(seconds, unmeasured),
         sorted(unmeasured),
         _describe_hardware(num_cores, num_gpus, table),
-        total._replace(disk_gb=total.disk_gb + generated_gb),
+        total._replace(gpu_hours=gpu_hours, disk_gb=total.disk_gb + generated_gb),
         shutil.disk_usage(results if results.exists() else ".").free / 1e9,
         [
             *_describe_memory(plan, jobs),

@@ -42,7 +42,13 @@ from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.evaluation import PROBE_VIEWS
 from pipelines.settings.motion import ImagesConfig, TrajectoryParameters, Tvl1Parameters
 from pipelines.settings.sections import Section
-from pipelines.settings.training import REGRESSION, RecipeConfig, Trainable, trained_stages
+from pipelines.settings.training import (
+    REGRESSION,
+    Precision,
+    RecipeConfig,
+    Trainable,
+    trained_stages,
+)
 from pipelines.settings.values import ENCODER_PREFIX
 
 # These rules run before any estimate is made, so their cost is not counted.
@@ -87,12 +93,22 @@ def _share(plan: Plan, job: Job) -> Fraction:
     return Fraction(1, int(job.wildcards.get("shard", "1")[-4:]))
 
 
+def count_starts(group: Jobs, jobs: Iterable[Job]) -> int:
+    """Count the processes of a group's jobs on one GPU, where a stage's shards share one."""
+    processes = {job.stage if "shard" in job.wildcards else job for job in jobs}
+    return min(group.num_jobs, len(processes))
+
+
 def grouped(
     groups: Iterable[tuple[Jobs, list[Job]]], rows: Mapping[str, Iterable[Job]]
 ) -> list[Jobs]:
     """Label the results of `job_groups`; `rows` names the jobs that each row of a table needs."""
     return [
-        replace(group, rows=tuple(row for row in rows if group.work and {*same} & {*rows[row]}))
+        replace(
+            group,
+            rows=tuple(row for row in rows if group.work and {*same} & {*rows[row]}),
+            num_starts=count_starts(group, same),
+        )
         for group, same in groups
     ]
 
@@ -140,11 +156,18 @@ def _fitting(plan: Plan, stage: Stage) -> Training | Testing:
     return _testing(plan, stage) if is_regression else _training(plan, stage)
 
 
+def _precision(network: Stage) -> Precision:
+    """Return the precision on a GPU of a network's training, which its inference uses too."""
+    precision: Precision = network.settings.get("recipe", {}).get("precision", "float32")
+    if precision == "auto":
+        return "float32" if lacks_bfloat16() else "bfloat16"
+    return precision
+
+
 def _training(plan: Plan, stage: Stage) -> Training:
     recipe, backbone = stage.settings["recipe"], stage.settings["backbone"]
     common = {key: recipe[key] for key in RecipeConfig.__struct_fields__ if key in recipe}
-    if common["precision"] == "auto":
-        common["precision"] = "float32" if lacks_bfloat16() else "bfloat16"
+    common["precision"] = _precision(stage)
     clips = _clips(stage)
     is_modist = recipe.get("objective") == "modist"
     # MoDist takes two clips of a video and trains on one; the other goes to the momentum encoder.
@@ -337,7 +360,8 @@ def _features(plan: Plan, stage: Stage, dataset: str = "") -> FeatureExtraction:
     clips = msgspec.convert(stage.settings["clips"], ClipConfig)
     step, frames = stage.settings["features"]["step"], _frames(_earlier(plan, teacher, "index"))
     store = _clip_stores(plan, teacher, dataset)[0]
-    return FeatureExtraction(teacher.settings["backbone"], clips, step, frames, store)
+    backbone = teacher.settings["backbone"]
+    return FeatureExtraction(backbone, clips, step, frames, store, _precision(teacher))
 
 
 def _testing(plan: Plan, stage: Stage) -> Testing:
@@ -349,7 +373,8 @@ def _testing(plan: Plan, stage: Stage) -> Testing:
     # The crops of a clip share its frames. Retrieval uses only the centre crop.
     loading = _loading(plan, stage, views["num_clips"] * clips.num_frames)
     num_views = views["num_clips"] * views.get("num_crops", 1)
-    return Testing(backbone, clips, num_views, _tera_operations(backbone, clips), loading)
+    operations = _tera_operations(backbone, clips)
+    return Testing(backbone, clips, num_views, operations, loading, _precision(network))
 
 
 def _frame_encoding(plan: Plan, stage: Stage) -> Work:

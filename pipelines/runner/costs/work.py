@@ -12,7 +12,7 @@ from pipelines.settings.motion import (
     ImagesConfig,
     TrajectoryParameters,
 )
-from pipelines.settings.training import RecipeConfig
+from pipelines.settings.training import Precision, RecipeConfig
 from pipelines.settings.values import Config, Size, short_side_size, shorter_side
 from pipelines.video.datasets.manifest import ProbedVideo
 from pipelines.video.datasets.splits import videos_in_share
@@ -314,10 +314,9 @@ class Training(Task):
             )
             volume = _operations(operations, "model", ("model", size), self.num_models)
             return volume._replace(loaded_mp=loaded)
-        # Frozen networks run under the same autocast. float16 counts as bfloat16.
-        suffix = "" if recipe.precision == "float32" else HALF_PRECISION
+        # Frozen networks run under the same autocast.
         passes = ["evaluate" if self.is_probe else "train", *["evaluate"] * self.has_teacher]
-        speeds = [(f"{work}{suffix}", self.backbone) for work in passes]
+        speeds = [(_in_precision(work, recipe.precision), self.backbone) for work in passes]
         amount = num_clips * clip_mp(self.clips)
         volume = Volume(
             amount, "MP of clips", tuple(speeds), "model", ("model", size), self.num_models
@@ -335,6 +334,7 @@ class Testing(Task):
     num_clips: int
     tera_operations: float | None = None
     loading: tuple[Loading, ...] = ()
+    precision: Precision = "float32"
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         loaded = tuple(part.megapixels(videos, len(videos)) for part in self.loading)
@@ -342,7 +342,7 @@ class Testing(Task):
             operations = len(videos) * self.num_clips * self.tera_operations
             return _operations(operations, "predictions")._replace(loaded_mp=loaded)
         amount = len(videos) * self.num_clips * clip_mp(self.clips)
-        speeds = (("evaluate", self.backbone),)
+        speeds = ((_in_precision("evaluate", self.precision), self.backbone),)
         return Volume(amount, "MP of clips", speeds, "predictions", None, 0, loaded_mp=loaded)
 
 
@@ -354,12 +354,13 @@ class FeatureExtraction(Task):
     step: int | None
     frames: FramesConfig
     store: str = "MotionFit pretraining jpeg"  # See `Loading`.
+    precision: Precision = "float32"
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         span = (self.clips.num_frames - 1) * self.clips.stride + 1
         step = self.step or span
         num_clips = _sum(videos, lambda v: max(0, stored_frames(v, self.frames) - span) // step + 1)
-        speeds = (("evaluate", self.backbone),)
+        speeds = ((_in_precision("evaluate", self.precision), self.backbone),)
         amount = num_clips * clip_mp(self.clips)
         volume = Volume(amount, "MP of clips", speeds, "features", ("feature", ""), num_clips)
         return volume._replace(loaded_mp=((self.store, _stored_mp(videos, self.frames)),))
@@ -408,6 +409,12 @@ class Jobs(Config):
     videos: tuple[Videos, ...] = ()
     repeats: int | float = 1  # Passes over the videos, summed over the jobs.
     rows: tuple[str, ...] = ()  # Table rows that need these jobs.
+    num_starts: int = 0  # Processes that these jobs start on a GPU; 0 leaves start-up out.
+
+
+def _in_precision(work: str, precision: Precision) -> str:
+    """Return the key of a work's measured throughput. float16 counts as bfloat16."""
+    return work if precision == "float32" else f"{work}{HALF_PRECISION}"
 
 
 def stored_frames(video: AnyVideo, frames: FramesConfig) -> int:

@@ -8,16 +8,23 @@ import pytest
 from pipelines.io import gpu_slots
 from pipelines.runner.costs import hardware, loader_memory, planned_work
 from pipelines.runner.costs.device_memory import fitted_groups
-from pipelines.runner.costs.estimates import estimate_from_samples
+from pipelines.runner.costs.estimates import (
+    GPU_START,
+    estimate_from_samples,
+    measured_throughputs,
+    speed_of,
+)
 from pipelines.runner.costs.forecast import forecast, sample_videos
 from pipelines.runner.costs.job_forecast import job_minutes
 from pipelines.runner.costs.job_time import JobTime, describe_data_wait
 from pipelines.runner.costs.loader_workers import affordable_workers, needed_workers
-from pipelines.runner.costs.planned_work import job_groups
+from pipelines.runner.costs.planned_work import grouped, job_groups
 from pipelines.runner.costs.schedule import Demand, Resources, makespan
 from pipelines.runner.costs.work import TypicalVideo
 from pipelines.runner.plan.evaluation import finetune
+from pipelines.runner.plan.evaluation import test_model as plan_test
 from pipelines.runner.plan.pretraining import pretrain
+from pipelines.runner.plan.training import extract_features
 from pipelines.runner.plan.trajectories import (
     cluster_vectors,
     detect_people,
@@ -326,3 +333,58 @@ def test_the_forecast_counts_precision_checkpointing_and_the_teacher(make_plan, 
     assert hours("mars", "auto", device="cpu_hours") == hours("mars", "float32", device="cpu_hours")
     monkeypatch.setattr(planned_work, "lacks_bfloat16", lambda: True)
     assert hours("random", "auto") == hours("random", "float32")
+
+
+def feature_jobs(plan, num_shards):
+    teacher = "demo.split1.flow.seed0"
+    address = extract_features(plan, "paper", teacher)
+    shards = (f"{index:04}-of-{num_shards:04}" for index in range(num_shards))
+    return [job_at(plan, "extract_features", address, dataset="demo", shard=one) for one in shards]
+
+
+def test_a_gpu_starts_once_for_each_training_and_once_for_all_shards(make_plan, monkeypatch):
+    plan = make_plan(compute={"device": "cuda"})
+    trainings = (finetune(plan, "demo", "random", "split1", seed) for seed in range(2))
+    jobs = [job_at(plan, "finetune", address, split="split1") for address in trainings]
+    demands = dict.fromkeys([*jobs, *feature_jobs(plan, 10)], Demand(Resources(1, 1), 720, []))
+
+    def with_start(seconds):
+        monkeypatch.setitem(measured_throughputs(), GPU_START, seconds)
+        estimate = forecast(plan, demands, Resources(2, 1))
+        samples = {"demo": sample_videos(plan, "demo")}
+        table = estimate_from_samples(grouped(job_groups(plan, demands), {}), samples)
+        return np.array(
+            [estimate.seconds / 3600, estimate.total.gpu_hours, table["gpu_hours"].sum()]
+        )
+
+    assert with_start(3600) - with_start(0) == pytest.approx([3, 3, 3], rel=0.01)
+
+
+@pytest.mark.parametrize(
+    ("precision", "work"), [("auto", "evaluate bfloat16"), ("float32", "evaluate")]
+)
+def test_inference_is_timed_in_the_precision_of_the_training(
+    make_plan, monkeypatch, precision, work
+):
+    monkeypatch.setattr(planned_work, "lacks_bfloat16", lambda: False)
+    plan = make_plan(set=f"training.common.precision={precision}")
+    address = plan_test(plan, "demo", "random", "split1", 0, "test")
+    jobs = [job_at(plan, "test_model", address, split="split1"), *feature_jobs(plan, 1)]
+
+    volumes = [group.work.volume([]) for group, _ in job_groups(plan, jobs)]
+
+    assert [volume.speeds[0][0] for volume in volumes] == [work] * 2
+
+
+def test_a_measured_speed_outranks_one_that_is_scaled_by_flops():
+    measured = {("operations", "r2plus1d-18", "any"): 4, ("operations", "net", "any"): 2}
+    speeds = []
+    for work, backbone, speed in (
+        ("train bfloat16", "r2plus1d-18", 10),
+        ("evaluate bfloat16", "r2plus1d-18", 40),
+        ("evaluate bfloat16", "net", 50),
+    ):
+        measured[work, backbone, "gpu"] = speed
+        speeds.append(speed_of(measured, "evaluate bfloat16", "net", "gpu"))
+
+    assert speeds == [60, 80, 50]

@@ -15,8 +15,9 @@ rule extract_images:
         session.shard_group("extract_images")
     conda:
         ENVIRONMENT
+    threads: flow_threads
     resources:
-        **preprocessing(mem_mb=4000, gpus=computed(artifacts.gpus_for_images)),
+        **flow_resources(mem_mb=4000),
     params:
         settings=settings_of(artifacts.extract_images),
         root=root,

@@ -38,6 +38,7 @@ except ModuleNotFoundError as error:
 
 from pipelines.runner.costs import loader_memory, loader_workers, planned_work, table_jobs
 from pipelines.runner.costs.hardware import count_workers
+from pipelines.runner.costs.loader_workers import DEFAULT_WORKERS, MAX_WORKERS
 from pipelines.io.provenance import project_folder, results_version
 from pipelines.runner.plan import classifiers, data, evaluation, events, figures, flow, inference
 from pipelines.runner.plan import (
@@ -95,6 +96,8 @@ ENVIRONMENT = session.conda_recipe
 COMPUTE = plan.settings.compute
 # Memory in MB of a process that runs a network, excluding its data loader.
 NETWORK_MB, RETRIEVAL_MB = 8000, 16000
+# Further memory in MB of a flow job on a GPU, for PyTorch, CUDA and the batches in flight.
+GPU_FLOW_MB = 6000
 
 
 def loader_threads(mem_mb, processes=1, vectors_mb=lambda wildcards: 0, is_training=True):
@@ -102,7 +105,7 @@ def loader_threads(mem_mb, processes=1, vectors_mb=lambda wildcards: 0, is_train
 
     def workers(wildcards, share_mb):
         if session.cores.is_for_cluster and not is_training:
-            return loader_workers.DEFAULT_WORKERS  # A short job would wait longer for more cores.
+            return DEFAULT_WORKERS  # A short job would wait longer for more cores.
         loader_mb = share_mb - mem_mb - vectors_mb(wildcards)
         return loader_workers.affordable_workers(plan, wildcards.get("stage"), loader_mb)
 
@@ -144,7 +147,7 @@ def growing(mem_mb, runtime, gpus=0, **more):
     """
     default_mb = memory(mem_mb, **more)
     resources = session.cluster.resources(runtime, gpus, session.needed_minutes)
-    # The user's `mem_mb` in compute.gpu_resources; None for a job without a GPU, such as TV-L1.
+    # The user's `mem_mb` in compute.gpu_resources; None for a job without a GPU, such as DIS flow.
     gpu_job_mb = resources.pop("mem_mb", lambda wildcards: None)
 
     def total_mb(wildcards, threads, attempt, rulename):
@@ -169,10 +172,31 @@ def on_gpus(**more):
     return {"mem_mb": mem_mb, **session.cluster.training_resources(minutes=2880)}
 
 
-def preprocessing(mem_mb, gpus=0):
-    """Return the resources of a job that processes a shard; see pipelines/runner/cores.py."""
-    is_on_cpu = (lambda wildcards: int(not gpus(wildcards))) if gpus else 1
-    return {**growing(mem_mb, 720, gpus), "preprocessing": is_on_cpu}
+def preprocessing(mem_mb):
+    """Return the resources of a CPU job that processes a shard; see pipelines/runner/cores.py."""
+    return {**growing(mem_mb, 720), "preprocessing": 1}
+
+
+def flow_gpus(wildcards):
+    stage = planned.stage(None, wildcards)
+    return int(flow.is_flow_on_gpu(plan, stage, session.cores.can_run_kernels()))
+
+
+def flow_threads(wildcards, rulename):
+    """Return `threads` of a flow job. Beside a GPU, they decode and compress."""
+    if not flow_gpus(wildcards):
+        return 1
+    # On a cluster, a job would wait longer for more cores.
+    most = DEFAULT_WORKERS if session.cores.is_for_cluster else MAX_WORKERS
+    return session.cores.threads(workers=lambda *_: most)(wildcards, rulename)
+
+
+def flow_resources(mem_mb):
+    """Return a flow job's resources: those of `preprocessing`, or a GPU."""
+    resources = growing(
+        mem_mb, 720, flow_gpus, vectors_mb=lambda wildcards: GPU_FLOW_MB * flow_gpus(wildcards)
+    )
+    return {**resources, "preprocessing": lambda wildcards: 1 - flow_gpus(wildcards)}
 
 
 def small_datasets_first(bonus=0):

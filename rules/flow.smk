@@ -16,8 +16,9 @@ rule extract_flow:
         session.shard_group("extract_flow")
     conda:
         ENVIRONMENT
+    threads: flow_threads
     resources:
-        **preprocessing(mem_mb=2000, gpus=computed(flow.gpus_for_flow)),
+        **flow_resources(mem_mb=2000),
     params:
         settings=settings_of(flow.extract_flow),
         root=root,
@@ -46,8 +47,9 @@ rule extract_edges:
         session.shard_group("extract_edges")
     conda:
         ENVIRONMENT
+    threads: flow_threads
     resources:
-        **preprocessing(mem_mb=4000, gpus=computed(flow.gpus_for_edges)),
+        **flow_resources(mem_mb=4000),
     params:
         settings=settings_of(flow.extract_edges),
         root=root,

@@ -11,6 +11,8 @@ import os
 import re
 import sys
 from collections.abc import Callable, Iterable, Mapping
+from functools import cache
+from importlib.util import find_spec
 
 from snakemake.utils import available_cpu_count
 
@@ -31,6 +33,11 @@ CORE_SHARE = 7 / 8  # Share of a node's cores to request if Slurm hides how many
 JOB_CORES = "PIPELINE_JOB_CORES"  # Environment variable with a cluster job's cores on each node.
 
 log = logging.getLogger(__name__)
+
+
+@cache
+def _has_triton() -> bool:
+    return find_spec("triton") is not None
 
 
 class Cores:
@@ -116,6 +123,10 @@ class Cores:
 
     def is_for_cluster_gpus(self) -> bool:
         return not self._is_local and self._compute["device"] != "cpu"
+
+    def can_run_kernels(self) -> bool:
+        """Return whether the run has CUDA GPUs and Triton, without importing it."""
+        return bool((self.num_gpus or self.is_for_cluster_gpus()) and _has_triton())
 
     def threads(
         self,

@@ -30,12 +30,15 @@ from pipelines.io.system import IS_WINDOWS, command_line
 from pipelines.models.onnx_runtime import PROVIDER_VARIABLE
 from pipelines.runner.costs.hardware import spare_cores
 from pipelines.runner.machine import DEFAULT_TMP
+from pipelines.runner.plan.flow import FLOW_COMMANDS, flow_method
 from pipelines.runner.plan.job import Snakemake
 from pipelines.runner.plan.stage import Stage
+from pipelines.settings.motion import FLOW_KERNELS
 
 COMMAND_FAILED = "the command ended with exit code"
 STANDALONE, PROCESSES = "--standalone", "--nproc-per-node"  # torchrun's options for one node.
 WORKERS, CLUSTER_JOB = "PIPELINE_NUM_WORKERS", "PIPELINE_CLUSTER_JOB"
+FLOW_DEVICE = "PIPELINE_FLOW_DEVICE"  # `cuda` if the job was given a GPU for TV-L1.
 # Longer commands, such as those that list hundreds of shards, get their arguments from a file.
 MAX_COMMAND_LENGTH = 8000
 # Loader workers put a socket 32 bytes below TMPDIR, and macOS limits its path to 103 bytes.
@@ -55,12 +58,13 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
         num_threads = int(variables.get("OMP_NUM_THREADS", 1))
         variables[WORKERS] = str(spare_cores(job["threads"], num_processes, num_threads))
     variables |= _device_variables(variables, job["resources"])
+    is_on_gpu, stage = _uses_gpu(job["resources"], variables), _read_stage(shlex.split(line))
+    variables |= _flow_variables(stage, is_on_gpu, job["threads"])
     if folder := job["resources"].get("tmpdir"):
         variables |= dict.fromkeys(("TMPDIR", "TMP", "TEMP"), folder)
         has_sockets = variables[WORKERS] != "0" and not IS_WINDOWS
         if has_sockets and len(os.fsencode(Path(folder).absolute())) > MAX_TMPDIR_BYTES:
             variables["TMPDIR"] = DEFAULT_TMP
-    is_on_gpu = _uses_gpu(job["resources"], variables)
     is_shared = is_on_gpu and "shard" in job["wildcards"].keys()  # noqa: SIM118 - not a dictionary
     if is_on_gpu and not is_shared:
         shared_process.end_idle()
@@ -81,7 +85,7 @@ def run_job(rule: Snakemake, job: Mapping[str, Any], environment: Mapping[str, s
         output = log.open("wb")
     except OSError as error:
         raise RuleException(f"cannot write {log}: {error.strerror}", rule=rule) from None
-    run = _choose_runner(shlex.split(line), variables, is_on_gpu, is_shared)
+    run = _choose_runner(shlex.split(line), stage, variables, is_on_gpu, is_shared)
     with output:
         exit_code = run(words, os.environ | variables, output, job["bench_record"])
     if exit_code:
@@ -106,6 +110,13 @@ def _device_variables(variables: Mapping[str, str], resources: Mapping[str, Any]
     return {}
 
 
+def _flow_variables(stage: Stage, is_on_gpu: bool, num_cores: int) -> dict[str, str]:
+    if stage.command not in FLOW_COMMANDS:
+        return {FLOW_DEVICE: "cpu"}
+    has_kernel = is_on_gpu and flow_method(stage) in FLOW_KERNELS
+    return {FLOW_DEVICE: "cuda" if has_kernel else "cpu", WORKERS: str(num_cores - 1)}
+
+
 def _uses_gpu(resources: Mapping[str, Any], variables: Mapping[str, str]) -> bool:
     device = variables.get("PIPELINE_DEVICE", "auto")
     if not requests_gpu(resources) or device == "cpu":
@@ -114,10 +125,14 @@ def _uses_gpu(resources: Mapping[str, Any], variables: Mapping[str, str]) -> boo
 
 
 def _choose_runner(
-    words: Sequence[str], variables: Mapping[str, str], is_on_gpu: bool, is_shared: bool
+    words: Sequence[str],
+    stage: Stage,
+    variables: Mapping[str, str],
+    is_on_gpu: bool,
+    is_shared: bool,
 ) -> Callable[..., int]:
     """Return how to run a job. The fork server takes only CPU jobs without a user's code."""
-    has_own_code = any(_has_own_code(word) for word in words[3:4])
+    has_own_code = bool(stage.code)  # It may rely on import order or exit handlers.
     if is_shared:
         # A user's code may keep state, so each of its stages gets a new process.
         return partial(_run_shared, kind=(words[: 4 if has_own_code else 3], variables))
@@ -125,11 +140,11 @@ def _choose_runner(
     return _run_forked if can_fork and not is_on_gpu and not has_own_code else _run
 
 
-def _has_own_code(first_argument: str) -> bool:
-    """Return whether a job runs a user's code, which may rely on import order or exit handlers."""
-    with suppress(OSError, ValueError, KeyError):  # Some jobs have no settings file.
-        return bool(Stage.read(Path(first_argument)).code)
-    return False
+def _read_stage(words: Sequence[str]) -> Stage:
+    """Return the stage of `python -m COMMAND SETTINGS ...`, or an empty one for another command."""
+    with suppress(OSError, ValueError, LookupError):
+        return Stage.read(Path(words[3]))
+    return Stage({})
 
 
 def _run(

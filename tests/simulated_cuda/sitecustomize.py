@@ -24,3 +24,5 @@ class AfterTorch:
 
 if __name__ == "sitecustomize" and "SIMULATED_GPU" in os.environ:
     sys.meta_path.insert(0, AfterTorch())
+    if "TRITON_INTERPRET" not in os.environ:
+        sys.modules["triton"] = None  # The simulation can't run kernels, so the CPU computes TV-L1.

@@ -45,6 +45,8 @@ def _run(
     os.chdir(folder)
     os.environ.clear()
     os.environ.update(environment, PIPELINE_SHARE_IMPORTS="0")  # `python` has a fork server.
+    if "SIMULATED_GPU" in environment:
+        sys.modules["triton"] = None  # As in tests/simulated_cuda/sitecustomize.py.
     with out.open("wb") as target:
         os.dup2(target.fileno(), 1)
         os.dup2(target.fileno(), 2)

@@ -207,7 +207,7 @@ def _line(jobs: Jobs, videos: Sequence[AnyVideo], measured: Measured) -> dict[st
 def _hours_by_device(volume: Volume, repeats: float, measured: Measured) -> dict[str, float]:
     """Return the hours on "cpu" and on "gpu", omitting a device whose speed is unknown."""
     amount, hours = repeats * volume.amount, dict[str, float]()
-    for device in ("cpu", "gpu"):
+    for device in ("cpu", "gpu") if volume.is_on_gpu else ("cpu",):
         speeds = [speed_of(measured, *speed, device) for speed in volume.speeds]
         if None not in speeds:
             first, *rest = (amount / speed for speed in speeds if speed)

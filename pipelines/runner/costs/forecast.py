@@ -128,7 +128,9 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
     times: dict[tuple[Job, bool, bool], JobTime] = {}
     gpu_starts = defaultdict[Job, float](float)  # Each job's share of a start-up, in seconds.
     for (summary, members), line in zip(groups, table.to_dict("records"), strict=True):
-        is_on_gpu = num_gpus > 0 and pd.notna(line["gpu_hours"])
+        # Without Triton, TV-L1 requests no GPU.
+        has_gpu = num_gpus > 0 and jobs[members[0]].needs.gpus > 0
+        is_on_gpu = has_gpu and pd.notna(line["gpu_hours"])
         hours = _local_hours(summary, line, is_on_gpu, compute["jobs_per_gpu"])
         if pd.notna(line["gpu_hours"]):
             start = count_starts(summary, members) * measured_throughputs().get(GPU_START, 0)

@@ -33,7 +33,7 @@ from pipelines.runner.costs.work import (
 )
 from pipelines.runner.plan.artifacts import share_of_shard
 from pipelines.runner.plan.datasets import parts
-from pipelines.runner.plan.flow import flow_of_edges
+from pipelines.runner.plan.flow import flow_of_edges, is_flow_on_gpu
 from pipelines.runner.plan.job import Job
 from pipelines.runner.plan.plan import Plan
 from pipelines.runner.plan.stage import ADDRESS, Stage
@@ -119,6 +119,8 @@ def _work(plan: Plan, rule: str, stage: Stage, dataset: str) -> Work | None:
     # One decoding stage covers all datasets, but each dataset may have its own frame codec.
     if isinstance(work, Decoding):
         return replace(work, codec=codec_for(plan, stage, dataset))
+    if isinstance(work, FlowExtraction | ImageExtraction):
+        return replace(work, is_on_gpu=is_flow_on_gpu(plan, stage))
     return _features(plan, stage, dataset) if isinstance(work, FeatureExtraction) else work
 
 

@@ -7,7 +7,6 @@ from typing import NamedTuple
 
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.motion import (
-    FLOW_NETWORKS,
     HOG_HEIGHT_PX,
     ImagesConfig,
     TrajectoryParameters,
@@ -160,13 +159,13 @@ class FlowExtraction(Task):
     kind: str = "flow"  # "flow", or a kind of motion map such as "edges".
     codec: str = "lossless"
     decodes_videos: bool = False
+    is_on_gpu: bool = False
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         amount = _stored_mp(videos, self.frames)
         speeds = (("flow", self.method),)
-        is_on_gpu = self.artifact != "flow" and self.method in FLOW_NETWORKS
         size = (self.kind, self.codec)
-        volume = Volume(amount, "MP of flow", speeds, self.artifact, size, amount, is_on_gpu)
+        volume = Volume(amount, "MP of flow", speeds, self.artifact, size, amount, self.is_on_gpu)
         decoding = ("decode", "", _source_mp(videos)), _conversion(videos, self.frames)
         return volume._replace(effort=self.effort, cpu_work=decoding if self.decodes_videos else ())
 
@@ -179,6 +178,7 @@ class ImageExtraction(Task):
     kind: str
     method: str  # Optical flow method, or "" for none.
     effort: float
+    is_on_gpu: bool = False
 
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         def megapixels(video: AnyVideo) -> float:
@@ -189,8 +189,7 @@ class ImageExtraction(Task):
         amount = _sum(videos, megapixels)
         speed = ("flow", self.method) if self.method else ("store", "frames jpeg")
         size = ("float_flow", "") if self.images.float_format else (self.kind, self.images.format)
-        is_on_gpu = self.method in FLOW_NETWORKS
-        volume = Volume(amount, "MP of images", (speed,), "images", size, amount, is_on_gpu)
+        volume = Volume(amount, "MP of images", (speed,), "images", size, amount, self.is_on_gpu)
         return volume._replace(effort=self.effort, cpu_work=(("decode", "", _source_mp(videos)),))
 
 

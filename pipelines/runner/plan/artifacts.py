@@ -60,10 +60,6 @@ def extract_images(plan: Plan, preset: str, images: str) -> Stage:
     return stage
 
 
-def gpus_for_images(plan: Plan, stage: str) -> int:
-    return int("raft" in plan.stages[stage].settings)
-
-
 def images_priority(plan: Plan, dataset: str, shard: str) -> float:
     """Return a priority that starts large shards first, but after `probe_videos` (priority 0)."""
     files = read_list(Path(plan.datasets.lists(dataset).files[int(shard[:4])]), ListedFile)

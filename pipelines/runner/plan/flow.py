@@ -11,9 +11,11 @@ from pipelines.runner.plan.plan import Plan, planned_digest
 from pipelines.runner.plan.stage import Stage, addressed
 from pipelines.runner.plan.storage import codec_of, with_codec
 from pipelines.runner.plan.video import decode_frames, flow_size, frames_for
-from pipelines.settings.motion import FLOW_METHODS, FLOW_NETWORKS
+from pipelines.settings.motion import FLOW_KERNELS, FLOW_METHODS, FLOW_NETWORKS
 from pipelines.settings.sections import Section, merged
 from pipelines.settings.values import shorter_side
+
+FLOW_COMMANDS = ("extract_flow", "extract_edges", "extract_images")
 
 log = logging.getLogger(__name__)
 
@@ -86,12 +88,18 @@ def flow_of_edges(edges: Section) -> str:
     return "" if edges["kind"] == "frame-difference" else str(edges["flow"])
 
 
-def gpus_for_flow(plan: Plan, stage: str) -> int:
-    return int(plan.stages[stage].settings["flow"]["source"] in FLOW_NETWORKS)
+def flow_method(stage: Stage) -> str:
+    """Return the flow method of a stage of `FLOW_COMMANDS`, or "" if it computes no flow."""
+    if "edges" in stage.settings:
+        return flow_of_edges(stage.settings["edges"])
+    return str(stage.settings.get("flow", {}).get("source", ""))
 
 
-def gpus_for_edges(plan: Plan, stage: str) -> int:
-    return int(flow_of_edges(plan.stages[stage].settings["edges"]) in FLOW_NETWORKS)
+def is_flow_on_gpu(plan: Plan, stage: Stage, can_run_kernels: bool = True) -> bool:
+    """Return whether a stage of `FLOW_COMMANDS` computes on a GPU."""
+    if (method := flow_method(stage)) in FLOW_KERNELS:
+        return can_run_kernels and plan.settings.compute["flow_device"] == "auto"
+    return method in FLOW_NETWORKS
 
 
 def weights_digest(plan: Plan, preset: str, *methods: str) -> str:

@@ -12,6 +12,7 @@ from snakemake.exceptions import RuleException
 
 from pipelines.io.command import Arguments, Files, read_arguments
 from pipelines.runner.jobs import measured, run_job, within_limit
+from pipelines.runner.plan.stage import Stage
 
 pytestmark = pytest.mark.portable
 
@@ -124,3 +125,30 @@ def test_loader_workers_can_connect_with_a_long_tmpdir(tmp_path):
     )
 
     assert len((tmp_path / "log").read_text()) < 104
+
+
+@pytest.mark.parametrize(
+    ("method", "device", "num_gpus", "num_cores", "expected"),
+    [
+        ("tvl1", "cuda", 1, 6, "cuda 5"),
+        ("tvl1-dis", "cuda", 1, 6, "cuda 5"),
+        ("raft", "cuda", 1, 6, "cpu 5"),
+        ("tvl1", "cuda", 0, 1, "cpu 0"),
+        ("tvl1", "cpu", 1, 1, "cpu 0"),
+    ],
+)
+def test_a_flow_job_learns_its_device_and_cores(
+    tmp_path, method, device, num_gpus, num_cores, expected
+):
+    stage = Stage({"flow": {"source": method}})
+    stage.name_command("extract_flow")
+    (settings := tmp_path / "settings.json").write_text(stage.text())
+    code = (
+        "from os import environ as e; print(e['PIPELINE_FLOW_DEVICE'], e['PIPELINE_NUM_WORKERS'])"
+    )
+    environment = {"PIPELINE_DEVICE": device, "PIPELINE_NUM_WORKERS": "8"}
+    job = {"code": code, "settings": settings, "threads": num_cores, "resources": {"gpu": num_gpus}}
+
+    run("python -c {code} {settings}", tmp_path / "job.log", environment, **job)
+
+    assert (tmp_path / "job.log").read_text().strip() == expected

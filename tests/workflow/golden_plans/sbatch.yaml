@@ -10,7 +10,7 @@ each kind of job:
 - distill_motion            -p gpu -t 2880 --mem 20998 --nodes=1 --cpus-per-task=9 --gpus=1
 - encode_fisher             -p cpu -t 480 --mem 2000 --ntasks=1 --cpus-per-task=1
 - encode_frames             -p gpu -t 720 --mem 16000 --cpus-per-task=9 --gpus=1
-- extract_edges             -p gpu -t 720 --mem 4000 --cpus-per-task=1 --gpus=1
+- extract_edges             -p gpu -t 720 --mem 10000 --cpus-per-task=9 --gpus=1
 - extract_features          -p gpu -t 720 --mem 12026 --cpus-per-task=9 --gpus=1
 - extract_features          -p gpu -t 720 --mem 12034 --cpus-per-task=9 --gpus=1
 - extract_features          -p gpu -t 720 --mem 13094 --cpus-per-task=9 --gpus=1

@@ -23,6 +23,7 @@ from pipelines.runner.costs.schedule import Demand, Resources, makespan
 from pipelines.runner.costs.work import TypicalVideo
 from pipelines.runner.plan.evaluation import finetune
 from pipelines.runner.plan.evaluation import test_model as plan_test
+from pipelines.runner.plan.flow import extract_flow
 from pipelines.runner.plan.pretraining import pretrain
 from pipelines.runner.plan.training import extract_features
 from pipelines.runner.plan.trajectories import (
@@ -388,3 +389,20 @@ def test_a_measured_speed_outranks_one_that_is_scaled_by_flops():
         speeds.append(speed_of(measured, "evaluate bfloat16", "net", "gpu"))
 
     assert speeds == [60, 80, 50]
+
+
+@pytest.mark.parametrize(
+    ("flow_device", "num_gpus", "is_on_gpu"),
+    [("auto", 1, True), ("auto", 0, False), ("cpu", 0, False)],
+)
+def test_tvl1_is_timed_on_the_device_that_its_job_requests(
+    make_plan, monkeypatch, flow_device, num_gpus, is_on_gpu
+):
+    monkeypatch.setitem(measured_throughputs(), ("flow", "tvl1", "gpu"), 1e12)
+    plan = make_plan(compute={"flow_device": flow_device})
+    job = job_at(plan, "extract_flow", extract_flow(plan, "paper"), dataset="demo")
+
+    estimate = forecast(plan, {job: Demand(Resources(1, num_gpus), 720, [])}, Resources(2, 1))
+
+    assert (estimate.seconds_by_rule["extract_flow"] < 1) == is_on_gpu
+    assert (estimate.total.gpu_hours > 0) == (flow_device == "auto")

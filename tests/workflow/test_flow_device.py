@@ -24,7 +24,10 @@ ON_CPU = {(rule, 0, 1) for rule in FLOW_RULES}
 def requests(work, variables, *options, method="tvl1", **compute):
     """Return each flow rule's (name, GPUs, threads), and the outputs of their jobs."""
     motion = {"flow": {"source": method}, "edges": {"flow": method}}
-    overlay = {"presets": {"smoke": {"motion": motion}}, "compute": compute}
+    overlay = {
+        "presets": {"smoke": {"motion": motion}},
+        "compute": {"flow_device": "auto"} | compute,
+    }
     options = options or ("--cores", "16")
     answer = replace(work, variables=variables).snakemake(*FILES, "-n", *options, overlay=overlay)
     assert answer.returncode == 0, answer.stdout

@@ -26,7 +26,7 @@ MEASURED = Path(__file__).with_name("measured_throughputs.csv")
 Measured = Mapping[tuple[str, str, str], float]
 # The GPU speed of an unmeasured network is extrapolated from `KNOWN_ON_GPU` by their FLOPs.
 KNOWN_ON_GPU, REFERENCE_GPU = "r2plus1d-18", "NVIDIA H200"
-# Key of the seconds that a GPU job spends on imports, the start of CUDA and compilation.
+# Key of the seconds that a GPU job spends before its first batch.
 GPU_START = "start", "", "gpu"
 
 

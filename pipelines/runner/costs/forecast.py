@@ -130,7 +130,9 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
     for (summary, members), line in zip(groups, table.to_dict("records"), strict=True):
         # Without Triton, TV-L1 requests no GPU.
         has_gpu = num_gpus > 0 and jobs[members[0]].needs.gpus > 0
-        is_on_gpu = has_gpu and pd.notna(line["gpu_hours"])
+        # For flow on a GPU, one core's time would be no estimate.
+        is_flow = isinstance(summary.work, Preprocessing)
+        is_on_gpu = has_gpu and (is_flow or pd.notna(line["gpu_hours"]))
         hours = _local_hours(summary, line, is_on_gpu, compute["jobs_per_gpu"])
         if pd.notna(line["gpu_hours"]):
             start = count_starts(summary, members) * measured_throughputs().get(GPU_START, 0)

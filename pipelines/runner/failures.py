@@ -88,6 +88,8 @@ class Failures(logging.Handler):
         executor_lines = [line for log in lines[1:] for line in log]
         parts = slurm.explain(job.rule, message, executor_lines, job.num_workers)
         parts += _scheduler_reason(fields, group)
+        if not reason_in(lines[0], is_explained=True) and self._has_logged_error(group):
+            parts.append("another job of its group has failed")
         is_explained = bool({*parts} - {"Slurm reports FAILED."})
         reason = "\n".join(filter(None, [reason_in(lines[0], is_explained), *parts]))
         job.reasons.append(reason if len(reason) <= MAX_REASON else f"{reason[:MAX_REASON]} ...")
@@ -96,6 +98,16 @@ class Failures(logging.Handler):
         if lines[0]:
             with suppress(OSError, ValueError, PipelineError):  # For example, the disk is full.
                 job.pdb_command = pdb_command(fields.get("shellcmd") or "", Path(logs[0]))
+
+    def _has_logged_error(self, group: Mapping[str, Any]) -> bool:
+        """Return whether any job of a failed group has logged an error in this attempt."""
+        members = (about for about in group.get("job_error_info", ()) if about.get("log"))
+        return any(
+            reason_in(read_log(about["log"][0]).splitlines(), is_explained=True)
+            for about in members
+            if about["jobid"] in self.started
+            and _modified(about["log"][0]) != self.started[about["jobid"]].log_time
+        )
 
     def last_reason(self, job_id: int) -> str:
         return self.started[job_id].reasons[-1]

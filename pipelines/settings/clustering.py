@@ -24,7 +24,8 @@ class SamplingConfig(Config):
 
     # Frames between the starts of consecutive clips; null gives non-overlapping clips.
     step: Count | None = None
-    # Clips per batch. It affects floating-point rounding, so a change reruns all later stages.
+    # Clips that a loader worker reads at once. On a CPU it affects floating-point rounding, so a
+    # change reruns all later stages.
     batch_size: Count = 32
 
 

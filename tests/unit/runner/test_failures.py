@@ -145,3 +145,19 @@ def test_jobs_that_fail_alike_share_their_reason(fail, failures):
     assert message.startswith("3 jobs failed:")
     assert message.count("no video") == message.count("no disk") == 1
     assert message.index("set0") < message.index("set2") < message.index("no video")
+
+
+@pytest.mark.parametrize(("last_line", "is_killed"), [(REFUSAL, False), (STEP, True)])
+def test_a_group_is_called_killed_only_if_no_member_logged_an_error(
+    failures, tmp_path, last_line, is_killed
+):
+    jobs = [{"jobid": n, "rule_name": "flow", "log": [str(tmp_path / f"{n}.log")]} for n in (0, 1)]
+    for job, line in zip(jobs, (STEP, last_line), strict=True):
+        failures.emit(logging.makeLogRecord(job | {"event": "job_info", "wildcards": {}}))
+        (tmp_path / f"{job['jobid']}.log").write_text(line)
+    group = {"event": "group_error", "job_error_info": jobs, "external_jobid": "7"}
+
+    for record in (group, *(job | {"event": "job_error"} for job in jobs)):
+        failures.emit(logging.makeLogRecord(record))
+
+    assert ("killed" in failures.last_reason(0)) == is_killed

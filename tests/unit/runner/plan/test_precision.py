@@ -125,3 +125,32 @@ def test_an_explicit_float32_reuses_no_training_in_bfloat16(planned):
     finish(planned(BFLOAT16))
 
     assert precisions(planned(FLOAT32)) == ["float32"] * 3
+
+
+@pytest.mark.parametrize(
+    "config",
+    [
+        {"presets": {"other": {"base": "smoke", "training": {"common": {"precision": "float32"}}}}},
+        {"datasets": {"grip": {"adapter": "folder", "root": "/lab/precision-grip"}}},
+        {"changes": "training.distillation.precision=float32"},
+    ],
+)
+def test_a_precision_elsewhere_repeats_no_training_in_bfloat16(planned, config):
+    before = finish(planned(BFLOAT16))
+
+    assert planned(**config) == before
+
+
+def test_a_precision_of_one_stage_keeps_the_stages_before_it(planned):
+    finish(planned(BFLOAT16))
+
+    after = planned("evaluation.finetuning.precision=float32")
+
+    assert precisions(after) == ["bfloat16", "bfloat16", "float32"]
+
+
+def test_undoing_bfloat16_finds_the_earlier_results(planned):
+    before = finish(planned())
+    finish(planned(BFLOAT16))
+
+    assert planned() == before

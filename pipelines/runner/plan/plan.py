@@ -12,10 +12,9 @@ from pipelines.io.system import relative
 from pipelines.papers.tables.definition import yaml_files
 from pipelines.runner.plan.datasets import Datasets
 from pipelines.runner.plan.job import Job
-from pipelines.runner.plan.key_names import config_key
 from pipelines.runner.plan.own_tables import own_tables
 from pipelines.runner.plan.precision import StagesInAnyPrecision
-from pipelines.runner.plan.stage import Stage, Stages
+from pipelines.runner.plan.stage import Stages
 from pipelines.settings.checks import converted
 from pipelines.settings.layers import Change
 from pipelines.settings.load import Settings
@@ -56,7 +55,7 @@ class Plan:
         paths = map(relative, config_files)
         self.config_files = [path for path in paths if path != "config.yaml"]
         self.datasets = Datasets(settings, is_main_process)
-        self.stages: Stages = StagesInAnyPrecision(self._is_precision_chosen)
+        self.stages: Stages = StagesInAnyPrecision()
         # Names of the table rows that can't be measured, keyed by "table: reason".
         self.missing_rows: dict[str, dict[str, None]] = {}
         # Settings of the measured rows, keyed by "result/row".
@@ -124,20 +123,6 @@ class Plan:
             "backbone": self.setting(preset, f"backbones.{network}"),
             "recipe": {key: value for key, value in values.items() if key != "clips"},
         }
-
-    def _is_precision_chosen(self, call: str, stage: Stage) -> bool:
-        """Return whether a training's precision is the user's value, and not its preset's."""
-        command, name, method, *_ = *call.split(), ""
-        takes_target = command in (
-            "finetune",
-            "finetune_detector",
-            "train_network",
-            "train_student",
-        )
-        presets = self.settings.presets
-        variant = presets.variant_of(self.preset(name) if takes_target else name)
-        key = config_key(stage, "recipe.precision", method)
-        return RowSettings(presets, variant, "random", "test").origin(key).is_edit
 
     def check_schedule(self, preset: str, recipe: str) -> None:
         path = f"{recipe}.schedule"

@@ -1,7 +1,6 @@
-"""Reuse a project's trainings in another precision, unless the user has chosen one."""
+"""`precision: auto` accepts any precision, so it reuses trainings in float32 or bfloat16."""
 
 import copy
-from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
@@ -11,28 +10,17 @@ from pipelines.settings.sections import merged
 
 
 class StagesInAnyPrecision(Stages):
-    """Stages that keep their hash for another precision, if their training has begun in it.
-
-    `auto` accepts float32 and bfloat16. A small preset's float32 that has not begun accepts the
-    bfloat16 in which the same job last ran, as under the GPU profiles of 0.17.
-    """
-
-    def __init__(self, is_chosen: Callable[[str, Stage], bool]) -> None:
-        """`is_chosen` tells whether the user has set the precision of a call's stage."""
-        super().__init__()
-        self._is_chosen = is_chosen
+    """Stages that keep their hash for another precision, if their training has begun in it."""
 
     def register(self, call: str, stage: Stage, folder: str) -> str:
         address = super().register(call, stage, folder)
-        precision = stage.settings.get("recipe", {}).get("precision")
-        if precision not in ("auto", "float32") or self[address] is not stage:
+        is_automatic = stage.settings.get("recipe", {}).get("precision") == "auto"
+        if not is_automatic or self[address] is not stage:
             return address
         half, full = _in_precision(stage, "bfloat16"), _in_precision(stage, "float32")
+        # If several have begun, the last run's bfloat16 has the results that derive from it.
         was_half = half.address() == self.last.get(call)
-        if precision == "auto":
-            accepted = [half, stage, full] if was_half else [stage, full, half]
-        else:
-            accepted = [stage, half] if was_half and not self._is_chosen(call, stage) else []
+        accepted = [half, stage, full] if was_half else [stage, full, half]
         kept = next((one for one in accepted if self._has_begun(one.address(), folder)), stage)
         if kept is stage:
             return address

@@ -3,3 +3,5 @@
 compute: {device: cuda}
 # Flow needs no entry: the full-size presets already store new flow and motion maps as JPEG.
 storage: {large_datasets: h264}
+presets:
+  demo: {training: {common: {precision: auto}}} # for all small presets, which derive from it

@@ -96,8 +96,14 @@ def profile(name):
     return yaml.safe_load(path.read_text()) if name else {}
 
 
-@pytest.mark.parametrize("preset", ["paper", "gpu", "smoke"])
-@pytest.mark.parametrize(("first", "second"), [("", "1_gpu"), ("1_gpu", ""), ("8_gpus", "1_gpu")])
+@pytest.mark.parametrize(
+    ("preset", "first", "second"),
+    [
+        *((preset, "", "1_gpu") for preset in ("paper", "gpu", "smoke")),
+        *((preset, "8_gpus", "1_gpu") for preset in ("paper", "gpu", "smoke")),
+        *((preset, "1_gpu", "") for preset in ("paper", "gpu")),
+    ],
+)
 def test_adding_or_dropping_a_profile_keeps_every_hash(planned, preset, first, second):
     before = finish(planned(preset=preset, **profile(first)))
 
@@ -111,7 +117,7 @@ def test_adding_or_dropping_a_profile_keeps_every_hash(planned, preset, first, s
 def test_a_preset_keeps_what_it_or_a_profile_of_0_17_has_trained(planned, preset, former):
     before = finish(planned(former, preset, **profile("1_gpu")))
 
-    assert planned(preset=preset, **profile("1_gpu")) == planned(preset=preset) == before
+    assert planned(preset=preset, **profile("1_gpu")) == planned(AUTO, preset) == before
 
 
 def test_a_finished_table_in_bfloat16_outranks_an_earlier_automatic_teacher(planned):
@@ -127,26 +133,11 @@ def test_an_explicit_float32_reuses_no_training_in_bfloat16(planned):
     assert precisions(planned(FLOAT32)) == ["float32"] * 3
 
 
-@pytest.mark.parametrize(
-    "config",
-    [
-        {"presets": {"other": {"base": "smoke", "training": {"common": {"precision": "float32"}}}}},
-        {"datasets": {"grip": {"adapter": "folder", "root": "/lab/precision-grip"}}},
-        {"changes": "training.distillation.precision=float32"},
-    ],
-)
-def test_a_precision_elsewhere_repeats_no_training_in_bfloat16(planned, config):
+def test_an_edit_and_its_undoing_under_the_profile_find_the_trainings_in_bfloat16(planned):
     before = finish(planned(BFLOAT16))
+    finish(planned("training.motion_teacher.batch_size=4", **profile("1_gpu")))
 
-    assert planned(**config) == before
-
-
-def test_a_precision_of_one_stage_keeps_the_stages_before_it(planned):
-    finish(planned(BFLOAT16))
-
-    after = planned("evaluation.finetuning.precision=float32")
-
-    assert precisions(after) == ["bfloat16", "bfloat16", "float32"]
+    assert planned(**profile("1_gpu")) == before
 
 
 def test_undoing_bfloat16_finds_the_earlier_results(planned):

@@ -28,7 +28,6 @@ pytestmark = pytest.mark.slow
 PROFILE = "--workflow-profile", str(REPOSITORY / "workflow/profiles/1_gpu"), "--cores", "2"
 PROTOCOLS = yaml.safe_load((REPOSITORY / "workflow/protocols.yaml").read_text())
 RECIPES = [*yaml.safe_load((REPOSITORY / "workflow/presets/paper.yaml").read_text())["pretraining"]]
-BFLOAT16 = "training.common.precision=bfloat16"
 SHORT_CLIPS = {"evaluation.clips.num_frames": 16, "evaluation.clips.stride": 1}
 TABLE5 = ["random", "appearance", "mers", "mars", "motionfit"]
 DETECTIONS = "results/evaluation/action_smoke/random/split1/seed0/detections.parquet"
@@ -67,7 +66,6 @@ def write_project(folder):
     raft = {"variant": "small", "num_updates": 1, "weights": "raft.pth", "short_side_px": 128}
     config["presets"]["smoke"] = {
         "looks": "",
-        "training": {"common": {"precision": "auto"}},
         "validation": {"fraction": 0.5},
         "image_teacher": {"network": str(write_image_network(folder / "tiny-images"))},
         "motion": {"edges": {"flow": "raft"}, "raft": raft},
@@ -248,7 +246,7 @@ def test_a_mistake_that_a_cpu_hides_fails_its_job(simulated, tmp_path):
     [
         ("Tesla V100", "", ("Tesla V100", "sm_70", "docs/gpu.md")),
         ("RTX 3090", "", ("RTX 3090", "535.183.01", "580")),
-        ("Tesla T4", f"set={BFLOAT16}", ("Tesla T4", "training.common.precision=float16")),
+        ("Tesla T4", "", ("Tesla T4", "training.common.precision=float16")),
         ("RTX 4090", "set=compute.num_processes=2", ("compute.num_processes",)),
         (None, "set=training.common.precision=float32", ("CUDA_VISIBLE_DEVICES",)),
     ],

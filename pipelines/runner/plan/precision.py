@@ -1,4 +1,4 @@
-"""`precision: auto` accepts any precision, so it reuses trainings in float32 or bfloat16."""
+"""`precision: auto` and the GPU profiles reuse a project's trainings in another precision."""
 
 import copy
 from contextlib import suppress
@@ -8,19 +8,26 @@ from pathlib import Path
 from pipelines.runner.plan.stage import FOLDERS, SETTINGS, Stage, Stages
 from pipelines.settings.sections import merged
 
+GPU_PROFILES = ("1_gpu", "8_gpus")
+
 
 class StagesInAnyPrecision(Stages):
-    """Stages that keep their hash for another precision, if their training has begun in it."""
+    """Stages that keep their hash for another precision, if their training has begun only in it."""
+
+    def __init__(self, precision_file: str = "") -> None:
+        """`precision_file` has set the precision of all recipes, if any file has."""
+        super().__init__()
+        # Each precision that leaves a choice, and those that it accepts, in order of preference.
+        self._accepted = {"auto": ("float32", "bfloat16")}
+        if Path(precision_file).parent.name in GPU_PROFILES:
+            self._accepted["bfloat16"] = "auto", "float32"
 
     def register(self, call: str, stage: Stage, folder: str) -> str:
         address = super().register(call, stage, folder)
-        is_automatic = stage.settings.get("recipe", {}).get("precision") == "auto"
-        if not is_automatic or self[address] is not stage:
+        others = self._accepted.get(stage.settings.get("recipe", {}).get("precision"), ())
+        if not others or self[address] is not stage or address in self._used:
             return address
-        half, full = _in_precision(stage, "bfloat16"), _in_precision(stage, "float32")
-        # If several have begun, the last run's bfloat16 has the results that derive from it.
-        was_half = half.address() == self.last.get(call)
-        accepted = [half, stage, full] if was_half else [stage, full, half]
+        accepted = (_in_precision(stage, precision) for precision in others)
         kept = next((one for one in accepted if self._has_begun(one.address(), folder)), stage)
         if kept is stage:
             return address

@@ -1,6 +1,7 @@
 # These settings fit one machine with 8 GPUs and 72 cores or more.
+# `set` applies to all presets, but a project keeps the trainings that it already has.
 compute: {device: cuda, num_processes: 8}
+set: training.common.precision=bfloat16
 presets:
-  demo: {training: {common: {precision: auto}}} # for all small presets, which derive from it
   # The default effective batch size, with ten videos per GPU and forward pass.
   paper: {pretraining: {mosi: {batch_size: 80, grad_accum_steps: 2}}}

@@ -8,13 +8,15 @@ import yaml
 
 from pipelines.io.provenance import project_folder
 from pipelines.runner.plan import evaluation
+from pipelines.runner.plan.plan import Plan
+from pipelines.settings.load import read_settings
+from pipelines.settings.overrides import combined, files_by_key
 from pipelines.settings.presets import FULL_SIZE_PRESETS
 from pipelines.settings.sections import leaves
 
 pytestmark = pytest.mark.slow
 
 AUTO, FLOAT32 = "training.common.precision=auto", "training.common.precision=float32"
-BFLOAT16 = "training.common.precision=bfloat16"
 GPU_PRESETS = (*FULL_SIZE_PRESETS, "gpu", "gpu_pretraining")
 
 
@@ -33,8 +35,15 @@ def test_only_gpu_presets_let_the_job_decide(make_plan, preset, changes):
 def planned(make_plan):
     """Plan MotionFit as a real run does; return the folder and precision of each training."""
 
-    def plan_run(changes="", preset="smoke", **config):
-        plan = make_plan(set=changes, targets={"smoke": {"preset": preset}}, **config)
+    def plan_run(changes="", preset="smoke", profile=""):
+        folder, layers = project_folder() / "workflow", []
+        if profile:
+            path = folder / f"profiles/{profile}/settings.yaml"
+            layers.append((str(path), yaml.safe_load(path.read_text())))
+        own = {"set": changes, "datasets": {}, "targets": {"smoke": {"preset": preset}}}
+        layers.append(("--config", own))
+        settings = read_settings(combined(layer for _, layer in layers), folder)
+        plan = Plan(settings, folder / "tables", files_by_key=files_by_key(layers))
         plan.stages.save(evaluation.test_model(plan, "smoke", "motionfit", "split1", 0, "test"))
         plan.stages.remember_start()
         stages = (plan.stages[address] for address in plan.stages.planned.values())
@@ -91,57 +100,38 @@ def finish(stages):
     return stages
 
 
-def profile(name):
-    path = project_folder() / f"workflow/profiles/{name}/settings.yaml"
-    return yaml.safe_load(path.read_text()) if name else {}
-
-
 @pytest.mark.parametrize(
     ("preset", "first", "second"),
     [
         *((preset, "", "1_gpu") for preset in ("paper", "gpu", "smoke")),
-        *((preset, "8_gpus", "1_gpu") for preset in ("paper", "gpu", "smoke")),
         *((preset, "1_gpu", "") for preset in ("paper", "gpu")),
+        ("paper", "", "8_gpus"),
     ],
 )
 def test_adding_or_dropping_a_profile_keeps_every_hash(planned, preset, first, second):
-    before = finish(planned(preset=preset, **profile(first)))
+    before = finish(planned("", preset, first))
 
-    assert planned(preset=preset, **profile(second)) == before
-
-
-@pytest.mark.parametrize(
-    ("preset", "former"),
-    [("paper", BFLOAT16), ("gpu", BFLOAT16), ("gpu", FLOAT32), ("smoke", BFLOAT16)],
-)
-def test_a_preset_keeps_what_it_or_a_profile_of_0_17_has_trained(planned, preset, former):
-    before = finish(planned(former, preset, **profile("1_gpu")))
-
-    assert planned(preset=preset, **profile("1_gpu")) == planned(AUTO, preset) == before
+    assert planned("", preset, second) == planned("", preset, first) == before
 
 
-def test_a_finished_table_in_bfloat16_outranks_an_earlier_automatic_teacher(planned):
-    (planned(AUTO)["train_teacher"][0] / "model.pt").touch()
-    before = finish(planned(BFLOAT16))
+def test_the_preset_gpu_keeps_its_trainings_in_float32(planned):
+    before = finish(planned(FLOAT32, "gpu"))
 
-    assert planned(AUTO) == before
-
-
-def test_an_explicit_float32_reuses_no_training_in_bfloat16(planned):
-    finish(planned(BFLOAT16))
-
-    assert precisions(planned(FLOAT32)) == ["float32"] * 3
+    assert planned("", "gpu") == before
 
 
-def test_an_edit_and_its_undoing_under_the_profile_find_the_trainings_in_bfloat16(planned):
-    before = finish(planned(BFLOAT16))
-    finish(planned("training.motion_teacher.batch_size=4", **profile("1_gpu")))
+def test_a_profiles_finished_table_outranks_an_abandoned_teacher(planned):
+    before = finish(planned(profile="1_gpu"))
+    (planned()["train_teacher"][0] / "steps.csv").touch()
 
-    assert planned(**profile("1_gpu")) == before
+    assert planned(profile="1_gpu") == before
 
 
-def test_undoing_bfloat16_finds_the_earlier_results(planned):
-    before = finish(planned())
-    finish(planned(BFLOAT16))
+@pytest.mark.parametrize("profile", ["", "1_gpu"])
+@pytest.mark.parametrize(("first", "second"), [("bfloat16", "float32"), ("float32", "bfloat16")])
+def test_a_users_precision_reuses_no_other(planned, profile, first, second):
+    finish(planned(f"training.common.precision={first}", profile=profile))
 
-    assert planned() == before
+    after = planned(f"training.common.precision={second}", profile=profile)
+
+    assert precisions(after) == [second] * 3

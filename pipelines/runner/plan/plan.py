@@ -55,8 +55,7 @@ class Plan:
         paths = map(relative, config_files)
         self.config_files = [path for path in paths if path != "config.yaml"]
         self.datasets = Datasets(settings, is_main_process)
-        precision_file = (files_by_key or {}).get("set.training.common.precision", "")
-        self.stages: Stages = StagesInAnyPrecision(precision_file)
+        self.stages: Stages = StagesInAnyPrecision()
         # Names of the table rows that can't be measured, keyed by "table: reason".
         self.missing_rows: dict[str, dict[str, None]] = {}
         # Settings of the measured rows, keyed by "result/row".

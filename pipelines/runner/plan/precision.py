@@ -1,4 +1,4 @@
-"""`precision: auto` and the GPU profiles reuse a project's trainings in another precision."""
+"""`precision: auto` accepts any precision, so it reuses a project's trainings in float32."""
 
 import copy
 from contextlib import suppress
@@ -8,38 +8,24 @@ from pathlib import Path
 from pipelines.runner.plan.stage import FOLDERS, SETTINGS, Stage, Stages
 from pipelines.settings.sections import merged
 
-GPU_PROFILES = ("1_gpu", "8_gpus")
-
 
 class StagesInAnyPrecision(Stages):
-    """Stages that keep their hash for another precision, if their training has begun only in it."""
-
-    def __init__(self, precision_file: str = "") -> None:
-        """`precision_file` has set the precision of all recipes, if any file has."""
-        super().__init__()
-        # Each precision that leaves a choice, and those that it accepts, in order of preference.
-        self._accepted = {"auto": ("float32", "bfloat16")}
-        if Path(precision_file).parent.name in GPU_PROFILES:
-            self._accepted["bfloat16"] = "auto", "float32"
+    """Stages that keep their hash for float32 if their training has started or finished in it."""
 
     def register(self, call: str, stage: Stage, folder: str) -> str:
         address = super().register(call, stage, folder)
-        others = self._accepted.get(stage.settings.get("recipe", {}).get("precision"), ())
-        if not others or self[address] is not stage or address in self._used:
+        is_automatic = stage.settings.get("recipe", {}).get("precision") == "auto"
+        if not is_automatic or self[address] is not stage or address in self._used:
             return address
-        accepted = (_in_precision(stage, precision) for precision in others)
-        kept = next((one for one in accepted if self._has_begun(one.address(), folder)), stage)
-        if kept is stage:
-            return address
-        kept_address = super().register(call, kept, folder)
-        if address not in self.planned.values():
-            del self[address]
-        return kept_address
-
-    def _has_begun(self, address: str, folder: str) -> bool:
+        in_float32 = copy.copy(stage)
+        in_float32.settings = merged(stage.settings, {"recipe": {"precision": "float32"}})
+        former = in_float32.address()
         # Users may delete a finished training's folder, and keep the results that derive from it.
-        is_deleted = address in self.last.values() and not Path(folder, address).exists()
-        return address in self._used or is_deleted
+        is_deleted = former in self.last.values() and not Path(folder, former).exists()
+        if former not in self._used and not is_deleted:
+            return address
+        del self[address]
+        return super().register(call, in_float32, folder)
 
     @cached_property
     def _used(self) -> set[str]:
@@ -55,9 +41,3 @@ class StagesInAnyPrecision(Stages):
             for address, folder in folders.items()
             if any(file.suffix in (".csv", ".parquet", ".pt") for file in folder.rglob("*"))
         )
-
-
-def _in_precision(stage: Stage, precision: str) -> Stage:
-    other = copy.copy(stage)
-    other.settings = merged(stage.settings, {"recipe": {"precision": precision}})
-    return other

@@ -118,14 +118,14 @@ def test_a_protocol_is_part_of_the_variant_where_it_changes_anything(variants):
 
 
 @pytest.mark.slow
-def test_the_profile_for_8_gpus_trains_on_as_many_videos_a_step():
+def test_the_profile_for_8_gpus_trains_on_as_many_videos_a_step_in_bfloat16():
     overlay = yaml.safe_load((WORKFLOW / "profiles/8_gpus/settings.yaml").read_text())
     for_gpus, usual = read_settings(overlay, WORKFLOW).presets["paper"], presets()["paper"]
 
     for section in ("training", "pretraining"):
         for name, recipe in for_gpus[section].items():
             same = usual[section][name]
-            assert recipe["precision"] == same["precision"]
+            assert recipe["precision"] == "bfloat16"
             assert videos_per_step(recipe) == videos_per_step(same)
             # Each GPU has some of them.
             assert recipe["batch_size"] >= overlay["compute"]["num_processes"]

@@ -1,5 +1,5 @@
 # These settings fit one machine with 8 GPUs and 72 cores or more.
-# `set` applies to all presets, but a project keeps the trainings that it already has.
+# `set` applies to all presets, whose results then differ from those in float32.
 compute: {device: cuda, num_processes: 8}
 set: training.common.precision=bfloat16
 presets:

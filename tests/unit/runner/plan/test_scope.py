@@ -73,6 +73,7 @@ def test_a_profile_keeps_the_published_values(scope_of, profile):
     (qualified,) = qualify([row()], replace(scope, listed=scope.complete))
 
     assert qualified["published"] == 58.9
+    assert qualified["reason"].count("bfloat16") == 1
 
 
 @pytest.mark.parametrize("preset", ["paper", "laptop"])

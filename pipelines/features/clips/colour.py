@@ -10,6 +10,7 @@ Shapes: F frames, B clips, T frames per clip, K steps.
 - A sample's augmentation depends only on its seed, not on its batch or process.
 """
 
+import functools
 import itertools
 import math
 from collections.abc import Sequence
@@ -20,7 +21,7 @@ import torch
 from numpy.typing import NDArray
 from torch import Tensor
 
-from pipelines.io.arrays import FloatArray, IntArray
+from pipelines.io.arrays import DoubleArray, FloatArray, IntArray
 from pipelines.models.device import constant
 from pipelines.settings.clips import ColourConfig
 
@@ -29,7 +30,9 @@ BRIGHTNESS, CONTRAST, SATURATION, HUE, NOTHING = range(5)
 # The amount of each operation that leaves a frame unchanged.
 IDENTITY = {"brightness": 1.0, "contrast": 1.0, "saturation": 1.0, "hue": 0.0}
 ORDERS = np.array([*itertools.permutations(range(len(IDENTITY)))])
-NO_STEP = NOTHING, 1.0
+# The operations of a jitter, the last of which is greyscale, and their amounts without effect.
+CODES, NEUTRAL = np.array([*range(len(IDENTITY)), SATURATION]), np.array([*IDENTITY.values(), 1])
+NO_STEP = np.array([NOTHING, 1], np.float32)
 HUE_PERIOD = 5
 LUMA = (0.2989, 0.587, 0.114)
 
@@ -42,28 +45,32 @@ def draw_colours(
     The same random numbers are always consumed, so disabling one operation does not change the
     others.
     """
-    coin, *uniforms = rng.random((1 + len(IDENTITY), count))
-    codes = ORDERS[rng.integers(0, len(ORDERS), count)]
+    uniforms, order = rng.random((1 + len(IDENTITY), count)), rng.integers(len(ORDERS), size=count)
     is_grey = (rng.random(count) < config.grey_probability)[::grey_run].repeat(grey_run)
-    amounts = np.empty((count, len(IDENTITY)), np.float32)
-    for code, (name, neutral) in enumerate(IDENTITY.items()):
-        strength = getattr(config, name)
-        low = neutral - strength if code == HUE else max(0.0, neutral - strength)
-        amounts[:, code] = low + (neutral + strength - low) * uniforms[code]
+    lows, spans, positions, num_steps = _layout(config)
+    drawn = np.zeros((count, len(CODES), 2), np.float32)
+    drawn[..., 0], drawn[:, :-1, 1] = CODES, lows + spans * uniforms[1:].T
     # An operation that changes nothing would still add rounding errors.
-    is_applied = (coin < config.probability)[:, None] & (amounts != [*IDENTITY.values()])
-    rows = np.arange(count)[:, None]
-    steps = np.stack([codes, amounts[rows, codes]], axis=2)
-    steps[~is_applied[rows, codes]] = NO_STEP
-    grey_index = 0 if config.grey_first else len(IDENTITY)
-    greying = np.where(is_grey[:, None], (SATURATION, 0.0), NO_STEP)
-    steps = np.insert(steps, grey_index, greying, axis=1)
-    is_hue = np.insert(codes == HUE, grey_index, False, axis=1)
+    is_applied = (uniforms[0, :, None] < config.probability) & (drawn[..., 1] != NEUTRAL)
+    is_applied[:, -1] = is_grey
+    rows, operations = is_applied.nonzero()
+    steps = np.empty((count, num_steps, 2), np.float32)
+    steps[:] = NO_STEP
+    steps[rows, positions[order[rows], operations]] = drawn[rows, operations]
+    return steps
+
+
+@functools.cache
+def _layout(config: ColourConfig) -> tuple[DoubleArray, DoubleArray, IntArray, int]:
+    """Return the amounts' minima and ranges, the step of each of `CODES` in each order, and K."""
+    strengths = np.array([getattr(config, name) for name in IDENTITY])
+    lows = np.maximum(NEUTRAL[:-1] - strengths, (0, 0, 0, -np.inf))
+    grey_position = 0 if config.grey_first else len(IDENTITY)
+    positions = np.c_[ORDERS.argsort() + config.grey_first, [grey_position] * len(ORDERS)]
+    of_hue, spans = positions[:, [HUE]], NEUTRAL[:-1] + strengths - lows
     if not config.hue:
-        return steps[~is_hue].reshape(count, -1, 2).astype(np.float32)
-    aligned = np.full((count, 2 * HUE_PERIOD - 1, 2), NO_STEP, np.float32)
-    aligned[rows, HUE_PERIOD - 1 - is_hue.argmax(axis=1)[:, None] + np.arange(HUE_PERIOD)] = steps
-    return aligned
+        return lows, spans, positions - (positions > of_hue), HUE_PERIOD - 1
+    return lows, spans, positions - of_hue + HUE_PERIOD - 1, 2 * HUE_PERIOD - 1
 
 
 def chained(first: FloatArray, second: FloatArray) -> FloatArray:

@@ -82,9 +82,7 @@ class Failures(logging.Handler):
         lines = [read_log(log).splitlines() for log in logs] or [[]]
         if logs and _modified(logs[0]) == job.log_time:
             lines[0] = []
-        message = _FILLER.sub("", fields.get("rule_msg") or "")
-        if group and not group.get("external_jobid"):
-            message = "Its job group was not submitted. Run without --groups to see why."
+        message = _FILLER.sub("", fields.get("rule_msg") or group.get("executor_msg") or "")
         executor_lines = [line for log in lines[1:] for line in log]
         parts = slurm.explain(job.rule, message, executor_lines, job.num_workers)
         parts += _scheduler_reason(fields, group)

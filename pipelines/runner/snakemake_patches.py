@@ -121,6 +121,22 @@ def keep_one_timer() -> None:
     JobScheduler._schedule_reevalutation = restart_timer
 
 
+def keep_group_messages() -> None:
+    """Add the executor's message to the log record of a failed job group, as `executor_msg`.
+
+    Snakemake drops it, although nothing else says why sbatch refused the group.
+    """
+    from snakemake.jobs import GroupJob
+
+    _signature(GroupJob, "log_error", "msg", "kwargs")
+    log_error = GroupJob.log_error
+
+    def with_message(group: Snakemake, msg: str | None = None, **kwargs: object) -> None:
+        log_error(group, msg, **kwargs | {"executor_msg": msg})
+
+    GroupJob.log_error = with_message
+
+
 def order_jobs(scheduler: Snakemake, may_start: Callable[[Snakemake], bool]) -> None:
     """Hold back ready jobs until `may_start`, and submit the selected jobs by priority.
 

@@ -5,6 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 import snakemake
+from snakemake.jobs import GroupJob
 from snakemake.scheduling.job_scheduler import JobScheduler
 
 from pipelines.io.errors import ConfigError
@@ -55,3 +56,14 @@ def test_a_job_is_held_back_only_while_the_awaited_ones_can_finish(running, fail
     patches.order_jobs(scheduler, may_start=lambda job: False)
 
     assert scheduler.job_selector({job}) == ([] if is_held else [job])
+
+
+def test_a_failed_groups_record_keeps_the_executors_message(monkeypatch):
+    records = Mock()
+    monkeypatch.setattr("snakemake.jobs.logger", records)
+    monkeypatch.setattr(GroupJob, "log_error", GroupJob.log_error)  # to undo the patch
+    patches.keep_group_messages()
+
+    GroupJob.log_error(SimpleNamespace(jobs=[], groupid="flow"), msg="sbatch: no such partition")
+
+    assert records.error.call_args.kwargs["extra"]["executor_msg"] == "sbatch: no such partition"

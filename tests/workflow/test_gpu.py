@@ -217,10 +217,12 @@ def test_trainings_fit_a_small_memory(finished, tmp_path, num_processes):
     changes = {
         name: {"batch_size": batch_sizes[name], "clips": {"num_frames": 16}} for name in recipes
     }
+    # MoDist's whole batch is augmented before it is split, and takes most of this budget.
+    budget_gb = 0.042 if num_processes == 1 else 0.018
     make(
         work,
         *map(pretrained, recipes),
-        compute={"device_memory_gb": 0.036 / num_processes, "num_processes": num_processes},
+        compute={"device_memory_gb": budget_gb, "num_processes": num_processes},
         presets={"smoke": {"pretraining": changes}},
     )
 

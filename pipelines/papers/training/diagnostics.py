@@ -51,6 +51,7 @@ class Diagnostics:
             if asked is not None:
                 self._waits.append((asked, self._now()))
             yield batch
+            del batch  # Free its memory before the next batch is augmented.
             asked = self._now()
 
     def _now(self) -> float | torch.cuda.Event:

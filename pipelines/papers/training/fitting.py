@@ -42,15 +42,21 @@ def step_bytes(
         num_copies += 1  # Accumulated gradients.
     if is_distributed():
         num_copies += 1  # DistributedDataParallel's buckets.
-    # On a GPU, this batch is still held while the next one is uploaded and augmented.
-    waiting = [value for value in batch.values() if torch.is_tensor(value) and value.is_cuda]
+    held = [_unexpanded(value) for value in batch.values() if torch.is_tensor(value)]
+    # A GPU receives the next batch during this step, with about one byte for each number.
+    next_bytes = sum(value.numel() for value in held if value.is_cuda)
     return (
-        size_of([*task.parameters(), *task.buffers(), *batch.values()])
-        + size_of(waiting)
+        size_of([*task.parameters(), *task.buffers(), *held])
+        + next_bytes
         + size_of(task.model.parameters())  # A copy of the best weights so far.
         + num_copies * size_of(weight for weight in task.parameters() if weight.requires_grad)
         + peak_bytes(passes, device, recipe.precision, fit.is_recomputed)
     )
+
+
+def _unexpanded(tensor: torch.Tensor) -> torch.Tensor:
+    """Undo `expand`, whose repeats take no memory."""
+    return tensor[tuple(slice(None if stride else 1) for stride in tensor.stride())]
 
 
 def choose_fit(

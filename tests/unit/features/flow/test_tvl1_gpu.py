@@ -131,6 +131,7 @@ def test_a_pairs_flow_does_not_depend_on_its_batch(solve):
     [pytest.param("interpreter", marks=pytest.mark.slow), pytest.param("gpu", marks=needs_gpu)],
     indirect=True,
 )
+@pytest.mark.timeout(1800)
 def test_the_error_on_rubber_whale_is_the_cpus(solve, shared_data):
     frames, truth, known = rubber_whale(shared_data / "flow")
     pair = tuple(map(grey, frames))

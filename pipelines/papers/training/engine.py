@@ -418,6 +418,7 @@ def take_step(
         videos += batch["video_id"]
         is_last = len(parts) == (recipe.grad_accum_steps - 1) * run.num_micro_batches
         parts += _accumulate_gradients(run, network, batch, is_last, device)
+        del batch  # Free its memory before the next batch is augmented.
     scaler.unscale_(optimizer)
     optimised = (weight for group in optimizer.param_groups for weight in group["params"])
     weights = [weight for weight in optimised if weight.grad is not None]

@@ -54,6 +54,13 @@ def test_the_reason_is_the_last_line_that_tells_one(text, reason):
     assert reason_in(text.splitlines()) == reason
 
 
+@pytest.mark.parametrize("reason", ["Reason: None", "Reasons: None, Unknown"])
+def test_sacct_without_a_reason_explains_nothing(fail, reason):
+    message = f"SLURM-job '7' failed, SLURM status is: 'FAILED'. {reason}.{FILLER}"
+
+    assert "probably killed" in fail(1, STEP, message)
+
+
 @pytest.mark.parametrize("log", ["", STEP])
 def test_a_kill_is_guessed_only_if_nothing_else_is_known(fail, log):
     assert "probably" in fail(1, log)

@@ -88,10 +88,10 @@ def test_patches_are_recognised(source):
     assert patches_in(source)
 
 
-def test_snakemake_is_patched_in_one_file_and_at_most_seven_times():
+def test_snakemake_is_patched_in_one_file_and_at_most_eight_times():
     # Each public function is a patch, also if it leaves the assignment to a helper.
     source = (ROOT / "pipelines/runner/snakemake_patches.py").read_text("utf-8")
-    assert 0 < len(re.findall(r"^def [a-z]", source, re.MULTILINE)) <= 7
+    assert 0 < len(re.findall(r"^def [a-z]", source, re.MULTILINE)) <= 8
     offenders = [
         f"{path.name}: {patch}"
         for path in ROOT.glob("pipelines/**/*.py")

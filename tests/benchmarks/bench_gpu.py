@@ -1,4 +1,4 @@
-"""What a GPU does: each paper's step in every candidate form, and trainings with their loaders.
+"""Benchmark on a GPU each paper's step in every candidate form, and trainings with loaders.
 
 Skipped where there is no GPU. All times are wall-clock times that end with the GPU's work. The peer
 of a step is plain PyTorch: the same layers in bfloat16 and channels-last, on a ready batch.

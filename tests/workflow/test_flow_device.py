@@ -1,4 +1,4 @@
-"""Which flow jobs request a GPU and its cores, and that the choice changes no path."""
+"""Test the GPU and core requests of flow jobs, and that the device changes no path."""
 
 import re
 from dataclasses import replace

@@ -74,7 +74,8 @@ def _sources(
     videos = read_probed(args.videos)
     sources = {video.video_id: _decoded(args.root, video, args, size) for video in videos}
     if isinstance(size, int):
-        return sources, (0, 0), [short_side_size(one.height, one.width, size) for one in videos]
+        sizes = [short_side_size(video.height, video.width, size) for video in videos]
+        return sources, (0, 0), sizes
     return sources, size, [size]
 
 

@@ -488,8 +488,8 @@ def _scored_batches(task: Task, videos: Iterable[Batch], device: torch.device) -
             clips = first[task.modality]
             # Half of a full batch leaves room for a teacher's clips and the optimiser's state.
             size = full_batch_size(task.model.backbone, clips) // (2 * len(clips))
-        others = itertools.islice(remaining, max(0, size - 1))
-        yield on_device(default_collate([first, *others]), device)
+        more_videos = itertools.islice(remaining, max(0, size - 1))
+        yield on_device(default_collate([first, *more_videos]), device)
 
 
 def _begin(run: Run, checkpoints: CheckpointFolder, label: str) -> None:

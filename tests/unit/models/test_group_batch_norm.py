@@ -43,7 +43,7 @@ def test_one_call_equals_a_call_per_group(build, group_size):
 
     torch.testing.assert_close(found, expected)
     torch.testing.assert_close(
-        *({name: w.grad for name, w in one.named_parameters()} for one in (grouped, plain))
+        *({name: w.grad for name, w in norm.named_parameters()} for norm in (grouped, plain))
     )
     torch.testing.assert_close(grouped.state_dict(), plain.state_dict())
     torch.testing.assert_close(grouped.eval()(clips[:5]), plain.eval()(clips[:5]))

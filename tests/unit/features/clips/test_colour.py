@@ -78,10 +78,10 @@ def test_each_operation_is_torchvisions(change, name, code, amounts):
     frames, colours = pictures(), np.full((1, 6, HUE_PERIOD, 2), NO_STEP, np.float32)
     colours[0, :, -1 if code == HUE else 0] = [(code, amount) for amount in amounts]
 
-    found = change(frames[None], torch.from_numpy(colours), (0, 0, 0), (1, 1, 1))
+    adjusted = change(frames[None], torch.from_numpy(colours), (0, 0, 0), (1, 1, 1))
 
     expected = [ADJUST[name](f, a) for f, a in zip(frames / 255, amounts, strict=True)]
-    torch.testing.assert_close(found[0], torch.stack(expected, dim=1), atol=2e-6, rtol=0)
+    torch.testing.assert_close(adjusted[0], torch.stack(expected, dim=1), atol=2e-6, rtol=0)
 
 
 @both_implementations
@@ -89,11 +89,11 @@ def test_each_operation_is_torchvisions(change, name, code, amounts):
 @pytest.mark.parametrize("hue", [0.0, 0.25])
 def test_all_orders_are_what_the_loop_gives(change, grey_first, hue):
     # Strong enough for a factor below zero, which is cut.
-    chosen = config(brightness=1.2, hue=hue, grey_first=grey_first, grey_probability=0.5)
-    frames, jitters = pictures(400), literal_jitters(np.random.default_rng(1), chosen, 400)
+    settings = config(brightness=1.2, hue=hue, grey_first=grey_first, grey_probability=0.5)
+    frames, jitters = pictures(400), literal_jitters(np.random.default_rng(1), settings, 400)
     assert len({(*jitter.amounts, jitter.is_grey) for jitter in jitters}) == 24 * 2
 
-    found = in_two_clips(change, frames, draw_colours(np.random.default_rng(1), chosen, 400))
+    found = in_two_clips(change, frames, draw_colours(np.random.default_rng(1), settings, 400))
 
     torch.testing.assert_close(found, one_by_one(frames, jitters), atol=3e-5, rtol=0)
 
@@ -159,7 +159,9 @@ def test_a_clip_depends_on_its_own_seed_alone():
 
     whole = normalise_clips(default_collate(videos), CLIPS)["rgb"]
 
-    assert torch.equal(whole, torch.stack([normalise_clips(one, CLIPS)["rgb"] for one in videos]))
+    assert torch.equal(
+        whole, torch.stack([normalise_clips(video, CLIPS)["rgb"] for video in videos])
+    )
 
 
 def test_every_clip_has_a_stream_of_its_own():

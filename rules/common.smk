@@ -36,7 +36,7 @@ except ModuleNotFoundError as error:
     )
     raise SystemExit(1) from None
 
-from pipelines.runner.costs import loader_memory, loader_workers, planned_work, table_jobs
+from pipelines.runner.costs import loader_memory, loader_workers, planned_work
 from pipelines.runner.costs.hardware import count_workers
 from pipelines.runner.costs.loader_workers import DEFAULT_WORKERS, MAX_WORKERS
 from pipelines.io.provenance import project_folder, results_version

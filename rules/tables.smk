@@ -144,8 +144,7 @@ rule build_sweep:
 
 rule build_plan:
     input:
-        settings=settings_of(table_jobs.build_plan),
-        manifests=files("results/data/{dataset}/manifest.parquet", table_jobs.build_plan),
+        settings=settings_of(session.forecast.build_plan),
     output:
         out="results/{target}_plan.csv",
     log:
@@ -156,5 +155,4 @@ rule build_plan:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.runner.costs.build_plan {input.settings} --manifests {input.manifests}"
-        " --out {output.out}"
+        "python -m pipelines.runner.costs.build_plan {input.settings} --out {output.out}"

@@ -15,7 +15,7 @@ with the project's workflow and accepts all of its options:
 
   --configfile FILE            configuration file, such as the one that `motion train` writes
   --config KEY=VALUE ...       override settings, such as compute.num_workers=4 or clips.stride=2
-  -n                           dry run: list the jobs without running them
+  -n                           dry run: forecast the time and disk space; -np also lists the jobs
   --cores N                    number of cores to use (default: all)
   --workflow-profile NAME      run on a cluster: slurm, pbs, sge, lsf or htcondor
 

@@ -17,10 +17,11 @@ from importlib.util import find_spec
 from snakemake.utils import available_cpu_count
 
 from pipelines.io.cpu_quota import cpu_quota
+from pipelines.io.gpu_slots import visible_gpus
 from pipelines.io.threads import num_processors
 from pipelines.runner.costs.hardware import count_gpus
 from pipelines.runner.costs.loader_workers import DEFAULT_WORKERS
-from pipelines.runner.costs.schedule import Demand, Resources
+from pipelines.runner.costs.schedule import UNLIMITED, Demand, Resources
 from pipelines.runner.jobs import requests_gpu
 from pipelines.runner.machine import memory_mb
 from pipelines.runner.plan.job import Job, Snakemake, Wildcards
@@ -30,6 +31,7 @@ from pipelines.settings.sections import Section
 PREPROCESSING = "preprocessing"
 MEMORY_SHARE = 0.9  # Share of a machine's or node's memory that jobs may use.
 CORE_SHARE = 7 / 8  # Share of a node's cores to request if Slurm hides how many it reserves.
+MB_PER_CORE = 4000  # Assumed for another machine.
 JOB_CORES = "PIPELINE_JOB_CORES"  # Environment variable with a cluster job's cores on each node.
 
 log = logging.getLogger(__name__)
@@ -48,7 +50,8 @@ class Cores:
         self._is_module = not workflow.modifier.is_main_snakefile()
         self._is_local = self._is_reserving = self._has_limited_gpus = False
         self.is_for_cluster = False  # Whether this is a cluster run, or a dry run of one.
-        self.num_gpus = 0  # GPUs of this machine; 0 if the jobs go to a cluster.
+        self.is_here = True  # False if a forecast is for a cluster, or for a larger machine.
+        self.num_gpus = 0  # GPUs of the machine; 0 if the jobs go to a cluster.
         if workflow.remote_exec and "SLURM_CPUS_PER_TASK" in os.environ:
             # Save the job's core count under our own name: in a multi-node job, the Slurm plugin
             # restarts Snakemake without SLURM_CPUS_PER_TASK.
@@ -58,13 +61,14 @@ class Cores:
     def num_cores(self) -> int:
         """Return the value of --cores; in a local run, at most a container's CPU quota."""
         num_cores = int(self._workflow.resource_settings.cores or num_processors())
-        return min(num_cores, cpu_quota()) if self._is_local else num_cores
+        return min(num_cores, cpu_quota()) if self._is_local and self.is_here else num_cores
 
-    def start(self, executor: Snakemake) -> None:
+    def start(self, executor: Snakemake, is_forecast: bool = False) -> None:
         """Limit the resources of a local run, before its jobs are planned.
 
         `executor` is the executor plugin. Snakemake has not stored the plugin yet, so at this point
-        `workflow.local_exec` is always true and `workflow.dryrun` always false.
+        `workflow.local_exec` is always true and `workflow.dryrun` always false. A run that only
+        `is_forecast` may name more cores and GPUs than this machine has.
         """
         workflow = self._workflow
         # A dry run hides the executor, so recognise a cluster profile by --jobs and `use_threads`.
@@ -79,6 +83,9 @@ class Cores:
         self._is_local = executor.common_settings.local_exec and not is_dry_cluster
         self.is_for_cluster = not self._is_local
         self.num_gpus = count_gpus(self._compute) if self._is_local else 0
+        if is_forecast and self._is_local:
+            self._take_named_machine()
+        self.is_here &= self._is_local
         if self.is_for_cluster and self._has_all_cores():
             # Remove the limit `cores: all` of our default profile, since it counts only the login
             # node's cores.
@@ -93,6 +100,17 @@ class Cores:
             if "gpu" not in workflow.global_resources:
                 workflow.register_resource("gpu", self._num_slots())
                 self._has_limited_gpus = True
+
+    def _take_named_machine(self) -> None:
+        resources, num_cores = (
+            self._workflow.global_resources,
+            self._workflow.resource_settings.cores,
+        )
+        if self._compute["device"] == "cuda" and "gpu" in resources:
+            num_named = math.ceil(resources["gpu"].value / self._compute["jobs_per_gpu"])
+            self.num_gpus = max(self.num_gpus, num_named)
+        has_cores = self._has_all_cores() or (num_cores or 0) <= num_processors()
+        self.is_here = has_cores and self.num_gpus <= len(visible_gpus())
 
     def _has_all_cores(self) -> bool:
         """Return whether --cores was `all`, for which Snakemake ignores a CPU quota."""
@@ -155,7 +173,8 @@ class Cores:
         """Return one GPU's share of the memory; 0 if that is unknown."""
         if not self._is_local:
             return self._cluster.memory_mb_per_gpu(rule, num_processes)
-        total_mb, resources = memory_mb(), self._workflow.global_resources
+        resources = self._workflow.global_resources
+        total_mb = memory_mb() if self.is_here else MB_PER_CORE * self.num_cores
         if "mem_mb" in resources:
             total_mb = min(total_mb, resources["mem_mb"].value)
         return total_mb / self._num_slots()
@@ -209,8 +228,10 @@ class Cores:
         return int(max(1, num_slots))
 
     def limits(self) -> Resources:
-        """Return this machine's resource limits, with no cores reserved for GPU jobs."""
-        num_cores = min(self.num_cores, num_processors())
+        """Return the machine's resource limits, with no cores reserved for GPU jobs."""
+        if self.is_for_cluster:
+            return Resources(UNLIMITED, UNLIMITED * self.is_for_cluster_gpus(), UNLIMITED)
+        num_cores = min(self.num_cores, num_processors()) if self.is_here else self.num_cores
         return Resources(num_cores, self._num_slots() if self.num_gpus else 0, num_cores)
 
     def with_reserved_cores(
@@ -238,6 +259,7 @@ class Cores:
         return reserving, self.limits()._replace(preprocessing=num_unreserved)
 
     def reserve(self, limits: Resources) -> None:
-        """Keep up to half of the cores for the GPU jobs. Call this before the first job."""
-        self._is_reserving = True
-        self._workflow.register_resource(PREPROCESSING, limits.preprocessing)
+        """Keep cores for the GPU jobs, if `limits` do. Call this before the first job."""
+        if limits != self.limits():
+            self._is_reserving = True
+            self._workflow.register_resource(PREPROCESSING, limits.preprocessing)

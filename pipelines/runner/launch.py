@@ -2,10 +2,15 @@
 
 import importlib.metadata
 import importlib.util
+import json
 import os
+import subprocess
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
+from pathlib import Path
+from subprocess import PIPE, STDOUT
+from tempfile import TemporaryDirectory
 from typing import NoReturn
 
 from pipelines.io.errors import ConfigError
@@ -13,6 +18,8 @@ from pipelines.io.provenance import NAME, is_installed, origin, project_folder
 from pipelines.io.system import command_line, replace_process, run_in_foreground
 
 START = (sys.executable, "-m", "pipelines.runner.start")
+# Environment variable with a file, to which a dry run writes its forecast in seconds.
+FORECAST_FILE = "PIPELINE_FORECAST_FILE"
 # Options of `motion train --force`: every rule that reads clips or fits a model. --forceall
 # would also delete and download the encoder, which fails offline.
 RETRAIN = (
@@ -32,6 +39,20 @@ def run_or_exit(options: Sequence[str]) -> None:
     """Run the workflow; if it fails, exit with its code, since it has printed the cause."""
     if exit_code := run_in_foreground(command(options), environment()):
         sys.exit(exit_code)
+
+
+def forecast(options: Sequence[str]) -> tuple[float, dict[str, float]]:
+    """Return the seconds that a silent dry run forecasts: in all, and for each rule's jobs."""
+    with TemporaryDirectory() as folder:
+        path = Path(folder, "forecast.json")
+        variables = environment() | {FORECAST_FILE: str(path)}
+        answer = subprocess.run(
+            command(["-n", *options]), env=variables, stdout=PIPE, stderr=STDOUT, check=False
+        )
+        if answer.returncode:
+            sys.exit(answer.stdout.decode(errors="replace"))
+        seconds, by_rule = json.loads(path.read_bytes())
+    return seconds, by_rule
 
 
 def command(options: Sequence[str]) -> list[str]:

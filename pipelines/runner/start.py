@@ -29,7 +29,7 @@ def run_snakemake() -> None:
     Snakemake would refuse dotted keys, and files that are UTF-16 or empty.
     """
     # These imports take a second, so do them only after `hide_interrupt` is installed.
-    from snakemake.cli import args_to_api
+    from snakemake.cli import args_to_api, parse_quietness
     from snakemake.exceptions import print_exception
 
     from pipelines.io.user_cache import ensure_cache
@@ -38,6 +38,8 @@ def run_snakemake() -> None:
     _, options = split_overrides(sys.argv[1:])
     try:
         parser, args = parse_options(options)
+        if args.dryrun and not (args.quiet or args.verbose or args.printshellcmds):
+            args.quiet = parse_quietness([])  # Count the jobs instead of listing them.
         ensure_cache("snakemake", Path(args.directory or "."))
         sys.exit(0 if args_to_api(args, parser) else 1)
     except PipelineError as error:

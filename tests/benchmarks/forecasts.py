@@ -16,14 +16,14 @@ import sys
 from functools import partial
 from pathlib import Path
 
-import msgspec
 import pandas as pd
 import yaml
 
-from pipelines.runner import snakemake_run, start
+from pipelines.runner import start
 from pipelines.runner.costs import estimates, forecast, work
-from pipelines.runner.costs.build_plan import Paper
-from pipelines.runner.costs.work import Jobs, Training
+from pipelines.runner.costs.work import Training
+from pipelines.runner.run_forecast import RunForecast
+from tests.benchmarks.paper_jobs import paper_of, papers
 from tests.benchmarks.sleeping_jobs import WORKFLOW, pretend_full_size, write_datasets
 
 NUM_CORES = 16
@@ -77,39 +77,40 @@ def forecast_step(name, config, done, table="ucf101_table5", num_cores=NUM_CORES
         jobs = all_jobs(session)
         waiting = dict.fromkeys(job for job in jobs if job.outputs[0] not in finished)
         return {
-            job: jobs[job]._replace(dependencies=waiting.keys() & jobs[job].dependencies)
+            job: jobs[job]._replace(
+                dependencies=waiting.keys() & jobs[job].dependencies,
+                awaited=waiting.keys() & jobs[job].awaited,
+            )
             for job in waiting
         }
 
-    def lines(plan, jobs, predict):
-        estimate = predict()
-        rate = read_mb_per_second(plan, jobs)
+    def lines(run, jobs):
+        estimate = run.of(jobs)
+        rate = read_mb_per_second(run._plan, jobs)
         add_row(
             name, "1_gpu", estimate.total, hours=estimate.seconds / 3600, read_mb_per_second=rate
         )
         done.extend([str(job.outputs[0]) for job in jobs if job.name != "build_table"])
         return []
 
-    all_jobs, finished = snakemake_run.SnakemakeRun._waiting_jobs, {*done}
-    snakemake_run.SnakemakeRun._waiting_jobs = waiting_jobs
-    forecast.dry_run_lines = lines
+    all_jobs, finished = RunForecast.waiting_jobs, {*done}
+    RunForecast.waiting_jobs, RunForecast.dry_run_lines = waiting_jobs, lines
     Path("step.yaml").write_text(json.dumps(config))
     dry_run(f"results/{table}.csv", *PROFILE, "--configfile", "step.yaml", num_cores=num_cores)
 
 
 def forecast_papers(*options, suffix=""):
-    def lines(plan, jobs, predict):
-        (settings,) = (job.stage.settings for job in jobs if job.name == "build_plan")
-        papers = msgspec.convert(settings["papers"], list[Paper])
-        groups = {"MotionFit, Table 5 alone": msgspec.convert(settings["jobs"], list[Jobs])}
-        for name, group in (groups | {paper.name: paper.jobs for paper in papers}).items():
-            datasets = estimates.datasets_of(group)
+    def lines(run, jobs):
+        plan = run._plan
+        alone = {"MotionFit, Table 5 alone": paper_of(plan, ["ucf101_table5"])}
+        for name, paper in (alone | papers(plan)).items():
+            datasets = estimates.datasets_of(paper.jobs)
             samples = {dataset: forecast.sample_videos(plan, dataset) for dataset in datasets}
-            total = estimates.Total.of(forecast.estimate_from_samples(group, samples))
+            total = estimates.Total.of(forecast.estimate_from_samples(paper.jobs, samples))
             add_row(name + suffix, "1_gpu" if options else "", total)
         return []
 
-    forecast.dry_run_lines = lines
+    RunForecast.dry_run_lines = lines
     dry_run("results/ucf101_plan.csv", *options)
 
 

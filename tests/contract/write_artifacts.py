@@ -121,7 +121,7 @@ ARTIFACTS = {
     "row runs": ("build_table.runs", "papers.tables.runs_store:RowRun"),
     "counts": ("build_table.counts", "papers.tables.counts_store:CountsLine"),
     "sweep": ("build_sweep.out", "papers.tables.build_sweep:TrialRow"),
-    "plan": ("build_plan.out", "runner.costs.estimates:PlanRow"),
+    "plan": ("build_plan.out", "runner.costs.cost_table:PlanRow"),
     # These have no section.
     "annotations, as in training.md": ("generate_demo.annotations", ""),
     "digests of the classifiers' files": ("learn_classifiers.out", ""),

@@ -1,10 +1,10 @@
 """What the papers take, planned on made-up files in the layouts of their datasets."""
 
+import msgspec
 import pytest
 
-from pipelines.io.command import filled
 from pipelines.runner.costs import estimates, work
-from pipelines.runner.costs.build_plan import BuildPlan
+from tests.benchmarks.paper_jobs import Paper
 from tests.papers import write_papers_datasets
 from tests.workflow.workspace import Workspace
 
@@ -15,13 +15,13 @@ KINETICS = 234_619
 
 @pytest.fixture(scope="module")
 def papers(tmp_path_factory):
-    """Paper -> what a plan is told of it."""
+    """The tables and the work of each paper."""
     views = {"kinetics400_without_ucf101": {"exclude_classes": ["waving hand"]}}
     work = Workspace.create(tmp_path_factory.mktemp("papers") / "work", {"views": views})
     write_papers_datasets(work.folder / "data")
-    jobs = dict(work.arguments_of_jobs("results/ucf101_plan.csv"))
-    arguments = filled(BuildPlan, jobs["pipelines.runner.costs.build_plan"] | {"out": "plan.csv"})
-    return {paper.name: paper for paper in arguments.papers}
+    answer = work.execute(["tests.benchmarks.paper_jobs", *work.arguments()])
+    assert answer.returncode == 0, answer.stdout
+    return msgspec.json.decode((work.folder / "papers.json").read_bytes(), type=dict[str, Paper])
 
 
 def test_every_table_counts_on_the_dataset_that_it_is_about(papers):
@@ -98,6 +98,6 @@ def test_modist_loads_a_query_and_a_key_of_frames_and_of_maps(papers):
 def test_every_paper_has_a_price_before_any_video_is_probed(papers):
     for paper in papers.values():
         samples = {name: [work.OTHER_VIDEO] for name in estimates.datasets_of(paper.jobs)}
-        total = estimates.Total.of(estimates.estimate_from_samples(paper.jobs, samples))
-        assert total.gpu_hours > 0
-        assert not total.unmeasured
+        table = estimates.estimate_from_samples([one for one in paper.jobs if one.work], samples)
+        assert table["gpu_hours"].sum() > 0
+        assert table[["cpu_hours", "gpu_hours"]].notna().any(axis=1).all()

@@ -1,20 +1,20 @@
-"""Estimate a run's time and disk space on this machine before its first job."""
+"""Estimate a run's time and disk space before its first job."""
 
 import functools
 import math
 import shutil
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import closing, suppress
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from statistics import mean
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
 
-from pipelines.io.errors import PipelineError, listed
+from pipelines.io.errors import plural
 from pipelines.labs.features.step_settings import STEP_SECONDS
+from pipelines.runner.costs.cost_table import Cost, PlanRow, cost_rows, format_costs
 from pipelines.runner.costs.device_memory import (
     describe_memory,
     fitted_groups,
@@ -29,33 +29,30 @@ from pipelines.runner.costs.estimates import (
     datasets_of,
     disk_size,
     estimate_from_samples,
+    figure,
     measured_throughputs,
 )
 from pipelines.runner.costs.hardware import flow_slowness, slowness
 from pipelines.runner.costs.job_time import JobTime, describe_data_wait
 from pipelines.runner.costs.planned_work import WORK, count_starts
-from pipelines.runner.costs.schedule import Demand, Resources, makespan
+from pipelines.runner.costs.schedule import UNLIMITED, Demand, Resources, simulate
 from pipelines.runner.costs.work import (
     OTHER_VIDEO,
     TYPICAL_VIDEOS,
     Clustering,
-    Jobs,
     Preprocessing,
     TypicalVideo,
 )
 from pipelines.runner.plan.datasets import STUDENT_SUBSETS
 from pipelines.runner.plan.events import source_of
+from pipelines.runner.plan.headers import NUM_SAMPLED, read_headers
 from pipelines.runner.plan.job import Job
 from pipelines.runner.plan.plan import Plan
 from pipelines.settings.checks import converted
 from pipelines.settings.training import VideoNetworkRecipe
-from pipelines.video.datasets.manifest import Video
-from pipelines.video.segments import frames_of
 
 # Warn if a run is estimated to take longer than this.
 LONG_SECONDS = 7 * 86_400
-# Number of videos per dataset whose headers are read for the estimate.
-NUM_SAMPLED = 16
 # Large datasets of mixed resolutions get a larger sample, since their few largest videos dominate.
 NUM_SAMPLED_IF_MIXED, LARGE_DATASET = 128, 2000
 # A job without a cost model is assumed to be instant if it requests at most this many minutes.
@@ -82,32 +79,49 @@ STUDENT_SECONDS_PER_SAMPLE, NETWORK_SECONDS_PER_SEQUENCE = 0.003, 0.02
 
 
 class Forecast(NamedTuple):
-    seconds: float  # Duration of the whole run on this machine.
+    seconds: float  # Duration of the whole run.
     seconds_by_rule: Mapping[str, float]  # Mean duration of a job, without start-up.
     unmeasured: Sequence[str]  # Rules without a time estimate, not counted in `seconds`.
+    limits: Resources
     hardware: str
-    total: Total  # Compute hours and disk space if a GPU were used.
-    free_gb: float
+    rows: Sequence[PlanRow]
+    total: Total  # Compute hours on the reference hardware if a GPU were used, and disk space.
+    free_gb: float  # Infinite for another machine.
     remarks: Sequence[str] = ()  # Further lines to print, such as the GPU memory needed.
 
     def __str__(self) -> str:
         return "\n".join([self._time_and_disk(), *self.remarks])
 
+    def details(self) -> Iterator[str]:
+        """Yield what a dry run prints."""
+        yield from self.remarks
+        if self.unmeasured:
+            yield f"The time of {', '.join(self.unmeasured)} is unknown here and not counted."
+        if self.total.gpu_hours and not self.limits.gpus:
+            yield f"With an {REFERENCE_GPU}: {self.total.times()}."
+        if self.excess:
+            yield f"{self.excess} {self.advice}"
+        yield f"\n{format_costs(self.rows)}\n"
+        yield self._time_and_disk()
+        *_, first_score, bottleneck = self.rows
+        if first_score.wall_hours:
+            yield f"First score: after {_rough_duration(3600 * first_score.wall_hours)}."
+        yield f"Bottleneck: {bottleneck.remark}."
+
     def _time_and_disk(self) -> str:
-        time = f"{self.seconds / 60:.0f} min" if 90 < self.seconds < 600 else duration(self.seconds)
         bound = "more than" if self.unmeasured else "about"
-        text = f"This will take {bound} {time} on this machine ({self.hardware})"
+        text = f"This will take {bound} {_rough_duration(self.seconds)} on {self.hardware}"
         if not self.total.disk_gb:
             return f"{text}."
-        needed, free = disk_size(self.total.disk_gb), disk_size(self.free_gb)
-        return f"{text} and {needed} of disk space ({free} free)."
+        free = f" ({disk_size(self.free_gb)} free)" if math.isfinite(self.free_gb) else ""
+        return f"{text} and {disk_size(self.total.disk_gb)} of disk space{free}."
 
     @property
     def excess(self) -> str:
-        """Return why the run is too large for this machine, or ""."""
+        """Return why the run is too large for its machine, or ""."""
         if self.total.disk_gb > self.free_gb:
             return "The disk is too small for this run."
-        return "This machine needs more than a week." if self.seconds > LONG_SECONDS else ""
+        return "This run needs more than a week." if self.seconds > LONG_SECONDS else ""
 
     @property
     def advice(self) -> str:
@@ -115,15 +129,33 @@ class Forecast(NamedTuple):
         return "For smaller presets, fewer classes and lossy codecs, see docs/costs.md."
 
 
-def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forecast:
-    """Estimate a run from the settings of its jobs and a sample of its videos."""
+def _rough_duration(seconds: float) -> str:
+    if seconds >= 3 * 86_400:
+        return f"{figure(seconds / 86_400)} days"
+    return f"{seconds / 60:.0f} min" if 90 < seconds < 600 else duration(seconds)
+
+
+def has_costs(jobs: Collection[Job]) -> bool:
+    return any(job.name in WORK or job.name in SECONDS_BY_VIDEO for job in jobs)
+
+
+def forecast(
+    plan: Plan, jobs: Mapping[Job, Demand], limits: Resources, is_here: bool = True
+) -> Forecast:
+    """Estimate a run from the settings of its jobs and a sample of its videos.
+
+    Unless the run `is_here`, it gets the reference CPU, and enough GPU memory and disk space.
+    """
     compute, num_cores = plan.settings.compute, limits.cores
     num_gpus = math.ceil(limits.gpus / compute["jobs_per_gpu"])
-    groups = fitted_groups(plan, jobs, is_local=num_gpus > 0)
+    groups = fitted_groups(plan, jobs, is_local=is_here and num_gpus > 0)
     summaries = [summary for summary, _ in groups]
     samples = {name: sample_videos(plan, name) for name in datasets_of(summaries)}
     table = estimate_from_samples(summaries, samples)
-    seconds = {job: seconds_by_video(plan, job) * slowness() for job in jobs}
+    slowdown, flow_slowdown = (slowness(), flow_slowness()) if is_here else (1.0, 1.0)
+    seconds = {job: seconds_by_video(plan, job) * slowdown for job in jobs}
+    generated_gb = {job: _generated_gb(plan, job) for job in jobs}
+    costs = {job: Cost(0.0, seconds[job] / 3600, generated_gb[job]) for job in jobs}
     unmeasured = _without_cost_model(jobs)
     times: dict[tuple[Job, bool, bool], JobTime] = {}
     gpu_starts = defaultdict[Job, float](float)  # Each job's share of a start-up, in seconds.
@@ -133,57 +165,62 @@ def forecast(plan: Plan, jobs: Mapping[Job, Demand], limits: Resources) -> Forec
         # For flow on a GPU, one core's time would be no estimate.
         is_flow = isinstance(summary.work, Preprocessing)
         is_on_gpu = has_gpu and (is_flow or pd.notna(line["gpu_hours"]))
-        hours = _local_hours(summary, line, is_on_gpu, compute["jobs_per_gpu"])
+        hours = line["cpu_hours"] * (flow_slowdown if is_flow else slowdown)
+        hours = line["gpu_hours"] if is_on_gpu else hours
+        if summary.work and pd.isna(hours):
+            unmeasured.add(summary.rule)
+        shares = hours, line["loading_hours"] * slowdown, line["disk_gb"]
+        hours, loading_hours, disk_gb = (np.nan_to_num(shares) / len(members)).tolist()
+        start = 0.0
         if pd.notna(line["gpu_hours"]):
-            start = count_starts(summary, members) * measured_throughputs().get(GPU_START, 0)
-            for job in members:
-                gpu_starts[job] += start / len(members)
-        if pd.isna(hours):
-            unmeasured |= {summary.rule} if summary.work else set()
-            continue
-        loading_hours = np.nan_to_num(line["loading_hours"]) * slowness()
+            start = (
+                count_starts(summary, members) * measured_throughputs()[GPU_START] / len(members)
+            )
+        cost = Cost(0.0, hours + loading_hours, disk_gb)
+        if is_on_gpu:
+            cost = Cost(hours + start / 3600, loading_hours, disk_gb)
+            hours *= compute["jobs_per_gpu"]
         for job in members:
-            job_hours = hours / len(members), loading_hours / len(members)
+            costs[job] = costs[job].plus(cost)
+            gpu_starts[job] += start
             threads = min(jobs[job].needs.cores, num_cores)
             # Data loading overlaps with training (of both MoDist networks), but not with K-means.
             key = job, is_on_gpu, isinstance(summary.work, Clustering)
-            times[key] = times.get(key, JobTime(threads, is_on_gpu)).plus(*job_hours)
+            times[key] = times.get(key, JobTime(threads, is_on_gpu)).plus(hours, loading_hours)
     for (job, _, _), time in times.items():
         seconds[job] += 3600 * time.elapsed_hours(compute)
     durations = {job: with_start(seconds[job]) for job in jobs}
-    if num_gpus:
-        durations |= {job: seconds[job] + START_SECONDS + gpu_starts[job] for job in gpu_starts}
-    results, total = Path("results"), Total.of(table)
-    gpu_hours = total.gpu_hours + sum(gpu_starts.values()) / 3600
-    generated_gb = sum(_generated_gb(plan, job) for job in jobs if job.name == "generate_demo")
+    for job in filter(gpu_starts.get, jobs) if num_gpus else ():
+        durations[job] = seconds[job] + START_SECONDS + gpu_starts[job]
+    slots, total = simulate(jobs, durations, limits), Total.of(table)
+    hardware = _describe_hardware(num_cores, num_gpus, table, is_here)
     return Forecast(
-        makespan(jobs, durations, limits),
+        max(slot.end for slot in slots.values()),
         _mean_by_rule(seconds, unmeasured),
         sorted(unmeasured),
-        _describe_hardware(num_cores, num_gpus, table),
-        total._replace(gpu_hours=gpu_hours, disk_gb=total.disk_gb + generated_gb),
-        shutil.disk_usage(results if results.exists() else ".").free / 1e9,
+        limits,
+        hardware,
+        [*cost_rows(jobs, costs, slots, hardware)],
+        total._replace(
+            gpu_hours=total.gpu_hours + sum(gpu_starts.values()) / 3600,
+            disk_gb=total.disk_gb + sum(generated_gb.values()),
+        ),
+        _free_gb() if is_here else math.inf,
         [
-            *_describe_memory(plan, jobs),
+            *_describe_memory(plan, jobs, is_here),
             *describe_data_wait(times.values(), compute, num_cores // max(1, num_gpus)),
         ],
     )
+
+
+def _free_gb() -> float:
+    return shutil.disk_usage("results" if Path("results").exists() else ".").free / 1e9
 
 
 def _without_cost_model(jobs: Mapping[Job, Demand]) -> set[str]:
     """Return the rules that have a long time limit but no cost estimate."""
     slow = {job.name for job, demand in jobs.items() if demand.minutes > QUICK_MINUTES}
     return slow - {*WORK, *SECONDS_BY_VIDEO, *SMALL_RULES, "train_student", "train_network"}
-
-
-def _local_hours(
-    group: Jobs, line: Mapping[Any, float], is_on_gpu: bool, jobs_per_gpu: int
-) -> float:
-    """Convert reference hours to hours on this machine's GPU or one core; NaN if unmeasured."""
-    if is_on_gpu:
-        return line["gpu_hours"] * jobs_per_gpu
-    slowdown = flow_slowness() if isinstance(group.work, Preprocessing) else slowness()
-    return line["cpu_hours"] * slowdown
 
 
 def _mean_by_rule(seconds: Mapping[Job, float], unmeasured: Collection[str]) -> dict[str, float]:
@@ -193,23 +230,28 @@ def _mean_by_rule(seconds: Mapping[Job, float], unmeasured: Collection[str]) -> 
     return {rule: mean(values) for rule, values in by_rule.items() if rule not in unmeasured}
 
 
-def _describe_hardware(num_cores: int, num_gpus: int, table: pd.DataFrame) -> str:
-    cores = "1 core" if num_cores == 1 else f"{num_cores} cores"
-    if table["gpu_hours"].isna().all():
-        return cores
-    gpus = "1 GPU" if num_gpus == 1 else f"{num_gpus} GPUs"
-    return f"{cores}, {gpus}, timed as {REFERENCE_GPU}" if num_gpus else f"{cores}, no GPU"
+def _describe_hardware(num_cores: int, num_gpus: int, table: pd.DataFrame, is_here: bool) -> str:
+    if num_cores == UNLIMITED:
+        return "a cluster without a queue" + f" (GPUs timed as {REFERENCE_GPU})" * (num_gpus > 0)
+    parts = plural(num_cores, "core")
+    if table["gpu_hours"].notna().any():
+        parts += (
+            f", {plural(num_gpus, 'GPU')}, timed as {REFERENCE_GPU}" if num_gpus else ", no GPU"
+        )
+    return f"{'this' if is_here else 'another'} machine ({parts})"
 
 
-def _describe_memory(plan: Plan, jobs: Collection[Job]) -> Iterator[str]:
+def _describe_memory(plan: Plan, jobs: Collection[Job], is_here: bool) -> Iterator[str]:
     if not (needs := memory_needs(plan, jobs)):
         return
-    if memory := describe_memory(needs, known_budget_gb(plan.settings.compute, is_local=True)):
+    if memory := describe_memory(needs, known_budget_gb(plan.settings.compute, is_here)):
         yield memory
 
 
 def _generated_gb(plan: Plan, job: Job) -> float:
     """Return the size of the synthetic videos that a job generates."""
+    if job.name != "generate_demo":
+        return 0.0
     dataset = job.wildcards["dataset"]
     (video,), num_videos = sample_videos(plan, dataset), len(plan.datasets.videos(dataset).videos)
     megapixels = num_videos * video.num_frames * video.height * video.width / 1e6
@@ -222,29 +264,10 @@ def sample_videos(plan: Plan, dataset: str) -> list[TypicalVideo]:
     entry, videos = plan.settings.datasets[dataset], plan.datasets.videos(dataset).videos
     if synthetic := entry.get("demo_videos"):
         return [TypicalVideo(*(synthetic[name] for name in TypicalVideo._fields))]
-    sample = _read_headers(entry["root"], videos, NUM_SAMPLED)
+    sample = read_headers(entry["root"], videos, NUM_SAMPLED)
     if len(videos) >= LARGE_DATASET and len({(video.height, video.width) for video in sample}) > 1:
-        sample = _read_headers(entry["root"], videos, NUM_SAMPLED_IF_MIXED)
+        sample = read_headers(entry["root"], videos, NUM_SAMPLED_IF_MIXED)
     return sample or [TYPICAL_VIDEOS.get(entry["adapter"], OTHER_VIDEO)]
-
-
-def _read_headers(root: str, videos: Sequence[Video], count: int) -> list[TypicalVideo]:
-    from pipelines.labs.tracks.recording_times import recording_times
-    from pipelines.video.container import VideoContainer
-    from pipelines.video.tracker_names import is_track_file
-
-    sample = []
-    for video in videos[:: -(-len(videos) // count)]:
-        path = Path(root, video.path)
-        if is_track_file(path):
-            with suppress(PipelineError):
-                times = recording_times(path)
-                sample.append(TypicalVideo(times.num_frames, times.fps, 0, 0))
-            continue
-        with suppress(PipelineError, OSError), closing(VideoContainer(path)) as file:
-            if num_frames := len(frames_of(video.video_id, file.index.num_frames)):
-                sample.append(TypicalVideo(num_frames, file.index.fps, file.height, file.width))
-    return sample
 
 
 def seconds_by_video(plan: Plan, job: Job) -> float:
@@ -283,24 +306,3 @@ def seconds_by_video(plan: Plan, job: Job) -> float:
         num_videos = sum(video.has_annotations for video in plan.datasets.recordings(dataset))
     length = mean(video.duration_seconds for video in sample_videos(plan, dataset))
     return num_videos * (per_video + per_second * length)
-
-
-def dry_run_lines(
-    plan: Plan, jobs: Collection[Job], predict: Callable[[], Forecast]
-) -> Iterator[str]:
-    """Yield a dry run's summary: estimated cost, and the table rows that can't be measured."""
-    tables = [job for job in jobs if job.name == "build_table"]
-    if any(job.name in WORK or job.name in SECONDS_BY_VIDEO for job in jobs):
-        estimate = predict()
-        yield str(estimate)
-        if estimate.unmeasured:
-            yield f"The time of {', '.join(estimate.unmeasured)} is unknown here and not counted."
-        if estimate.total.gpu_hours:
-            yield f"With an {REFERENCE_GPU}: {estimate.total.times()}."
-        if estimate.excess:
-            yield f"{estimate.excess} {estimate.advice}"
-        targets = {job.wildcards["target"] for job in tables if job.wildcards["table"] == "table5"}
-        if details := {f"results/{target}_plan.csv" for target in targets}:
-            yield f"For details of Table 5, make {listed(sorted(details))}."
-    for table_and_reason, rows in plan.missing_rows.items() if tables else ():
-        yield f"Not measured in {table_and_reason} ({', '.join(rows)})"

@@ -99,20 +99,6 @@ def count_starts(group: Jobs, jobs: Iterable[Job]) -> int:
     return min(group.num_jobs, len(processes))
 
 
-def grouped(
-    groups: Iterable[tuple[Jobs, list[Job]]], rows: Mapping[str, Iterable[Job]]
-) -> list[Jobs]:
-    """Label the results of `job_groups`; `rows` names the jobs that each row of a table needs."""
-    return [
-        replace(
-            group,
-            rows=tuple(row for row in rows if group.work and {*same} & {*rows[row]}),
-            num_starts=count_starts(group, same),
-        )
-        for group, same in groups
-    ]
-
-
 @functools.cache
 def _work(plan: Plan, rule: str, stage: Stage, dataset: str) -> Work | None:
     work = WORK[rule](plan, stage)
@@ -308,7 +294,6 @@ def _maps(plan: Plan, stage: Stage) -> Work:
     return FlowExtraction(
         _frames_of_maps(plan, stage),
         method,
-        "motion maps",
         _flow_effort(settings | settings.get("flow", {}) | {"source": method}),
         edges["kind"],
         codec_of(stage),

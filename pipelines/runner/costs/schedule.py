@@ -1,4 +1,4 @@
-"""The duration of a run under Snakemake's greedy scheduler."""
+"""The schedule of a run under Snakemake's greedy scheduler."""
 
 import heapq
 import itertools
@@ -10,6 +10,8 @@ from typing import NamedTuple
 import numpy as np
 
 from pipelines.runner.plan.job import Job
+
+UNLIMITED = 10**9  # The cores and GPUs of a cluster.
 
 
 class Resources(NamedTuple):
@@ -27,14 +29,26 @@ class Demand(NamedTuple):
     minutes: float
     dependencies: Collection[Job]  # Upstream jobs that have yet to run.
     priority: float = 0
+    awaited: Collection[Job] = ()  # Further jobs that must end first.
 
 
-def makespan(jobs: Mapping[Job, Demand], seconds: Mapping[Job, float], limits: Resources) -> float:
-    """Simulate a run and return its seconds; ready jobs start by priority as resources allow."""
-    graph = TopologicalSorter({job: demand.dependencies for job, demand in jobs.items()})
+class Slot(NamedTuple):
+    """A job's place in a schedule."""
+
+    seconds: float
+    end: float
+    predecessor: Job | None  # The job whose end let it start.
+
+
+def simulate(
+    jobs: Mapping[Job, Demand], seconds: Mapping[Job, float], limits: Resources
+) -> dict[Job, Slot]:
+    """Return the jobs in the order of their ends. Ready jobs start by priority, if they fit."""
+    graph = TopologicalSorter({job: [*it.dependencies, *it.awaited] for job, it in jobs.items()})
     graph.prepare()
     ready = defaultdict[tuple[float, Resources], deque[Job]](deque)
-    running: list[tuple[float, int, Job, Resources]] = []  # A heap, ordered by end time.
+    running: list[tuple[float, int, Job, Resources, Job | None]] = []  # A heap, by end time.
+    slots, ended = dict[Job, Slot](), None
     now, free, tie_breaker = 0.0, np.array(limits), itertools.count()
     while graph.is_active():
         for job in graph.get_ready():
@@ -45,8 +59,17 @@ def makespan(jobs: Mapping[Job, Demand], seconds: Mapping[Job, float], limits: R
             while queue and (free >= needs).all():
                 job = queue.popleft()
                 free -= needs
-                heapq.heappush(running, (now + seconds[job], next(tie_breaker), job, needs))
-        now, _, job, needs = heapq.heappop(running)
+                heapq.heappush(running, (now + seconds[job], next(tie_breaker), job, needs, ended))
+        now, _, ended, needs, predecessor = heapq.heappop(running)
+        slots[ended] = Slot(seconds[ended], now, predecessor)
         free += needs
-        graph.done(job)
-    return now
+        graph.done(ended)
+    return slots
+
+
+def critical_path(slots: Mapping[Job, Slot]) -> list[Job]:
+    """Return the jobs whose durations add up to that of the run, from the last to the first."""
+    path = [*slots][-1:]
+    while predecessor := slots[path[-1]].predecessor:
+        path.append(predecessor)
+    return path

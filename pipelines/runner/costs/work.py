@@ -1,7 +1,7 @@
 """The kinds of work that jobs do, and their amounts for given videos."""
 
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import chain, groupby, pairwise
 from typing import NamedTuple
 
@@ -14,10 +14,6 @@ from pipelines.settings.motion import (
 from pipelines.settings.training import Precision, RecipeConfig
 from pipelines.settings.values import Config, Size, short_side_size, shorter_side
 from pipelines.video.datasets.manifest import ProbedVideo
-from pipelines.video.datasets.splits import videos_in_share
-
-Manifests = Mapping[str, Sequence[ProbedVideo]]
-
 
 HALF_PRECISION = " bfloat16"  # Suffix of the work in measured_throughputs.csv.
 # AVA annotates this many seconds of each video.
@@ -72,18 +68,6 @@ class Videos(Config):
     num_videos: int = 0
     adapter: str = ""
 
-    def named(self) -> str:
-        """Format like an entry of a target's source, such as "kinetics400.all@57%"."""
-        name = f"{self.dataset}.{self.split}" if self.split else self.dataset
-        name += "/unlabelled" if self.roles == ("unlabelled",) else ""
-        return name if self.percent == 100 else f"{name}@{self.percent}%"
-
-    def select(self, manifests: Manifests) -> list[ProbedVideo]:
-        videos = list(manifests[self.dataset])
-        if self.split:
-            videos = [video for video in videos if video.roles.get(self.split) in self.roles]
-        return videos_in_share(videos, self.percent)
-
     def like(self, sample: Sequence[TypicalVideo]) -> list[TypicalVideo]:
         """Return `num_videos` videos by repeating those of a sample evenly."""
         bounds = [self.num_videos * index // len(sample) for index in range(len(sample) + 1)]
@@ -94,10 +78,8 @@ class Videos(Config):
 class Volume(NamedTuple):
     """An amount of work, and the size of its output."""
 
-    amount: float
-    unit: str
+    amount: float  # In the unit of the measured throughputs, such as megapixels.
     speeds: tuple[tuple[str, str], ...]  # (work, variant) keys of the measured throughputs.
-    artifact: str
     size: tuple[str, str] | None  # Key of the measured output size; None if negligible.
     num_stored: float
     is_on_gpu: bool = True  # Whether the work can run on a GPU.
@@ -144,7 +126,7 @@ class Decoding(Task):
             videos = [*map(self._decoded_part, videos)]
         source_mp, stored_mp = _source_mp(videos), _stored_mp(videos, self.frames)
         speeds, size = (("decode", ""),), (frame_store(self.frames.size), self.codec)
-        volume = Volume(source_mp, "MP of source frames", speeds, "frames", size, stored_mp, False)
+        volume = Volume(source_mp, speeds, size, stored_mp, False)
         storing = "store", f"frames {self.codec}", stored_mp
         return volume._replace(cpu_work=(_conversion(videos, self.frames), storing))
 
@@ -154,7 +136,6 @@ class FlowExtraction(Task):
 
     frames: FramesConfig
     method: str
-    artifact: str = "flow"
     effort: float = 1.0
     kind: str = "flow"  # "flow", or a kind of motion map such as "edges".
     codec: str = "lossless"
@@ -165,7 +146,7 @@ class FlowExtraction(Task):
         amount = _stored_mp(videos, self.frames)
         speeds = (("flow", self.method),)
         size = (self.kind, self.codec)
-        volume = Volume(amount, "MP of flow", speeds, self.artifact, size, amount, self.is_on_gpu)
+        volume = Volume(amount, speeds, size, amount, self.is_on_gpu)
         decoding = ("decode", "", _source_mp(videos)), _conversion(videos, self.frames)
         return volume._replace(effort=self.effort, cpu_work=decoding if self.decodes_videos else ())
 
@@ -189,7 +170,7 @@ class ImageExtraction(Task):
         amount = _sum(videos, megapixels)
         speed = ("flow", self.method) if self.method else ("store", "frames jpeg")
         size = ("float_flow", "") if self.images.float_format else (self.kind, self.images.format)
-        volume = Volume(amount, "MP of images", (speed,), "images", size, amount, self.is_on_gpu)
+        volume = Volume(amount, (speed,), size, amount, self.is_on_gpu)
         return volume._replace(effort=self.effort, cpu_work=(("decode", "", _source_mp(videos)),))
 
 
@@ -217,12 +198,12 @@ class Tracking(Task):
         effort = 1.0 if self.fits_homography else EFFORT_WITHOUT_HOMOGRAPHY
         num_frames = share * _sum(videos, lambda video: video.num_frames)
         overhead = (("trajectories", "per frame", effort * num_frames),)
-        volume = Volume(amount, "MP of frames", speeds, "vectors", None, 0, False)
+        volume = Volume(amount, speeds, None, 0, False)
         volume = volume._replace(effort=effort * pyramid, cpu_work=overhead)
         if not self.is_stored:
             return volume
         size = ("trajectories", "")
-        return volume._replace(artifact="trajectories", size=size, num_stored=amount * pyramid)
+        return volume._replace(size=size, num_stored=amount * pyramid)
 
 
 class PeopleDetection(Task):
@@ -247,7 +228,7 @@ class PeopleDetection(Task):
         if self.detector == "hog" and amount:
             effort = _sum(videos, hog_mp) / amount / MEASURED_HOG_MP
         speeds = (("people", self.detector),)
-        return Volume(amount, "frames", speeds, "boxes", None, 0, False, effort=effort)
+        return Volume(amount, speeds, None, 0, False, effort=effort)
 
 
 class Clustering(Task):
@@ -267,7 +248,7 @@ class Clustering(Task):
         pairs = passes * len(videos) * self.num_clusters
         amount = 2 * pairs * (self.num_features + PAIR_COLUMNS) / 1e12
         speeds = (("recluster" if self.is_in_training else "cluster", ""),)
-        return Volume(amount, "10^12 operations", speeds, "clusters", None, 0, self.is_in_training)
+        return Volume(amount, speeds, None, 0, self.is_in_training)
 
     def memory_gb(self, num_videos: float) -> float:
         """Return the memory per process, which holds raw, centred and sorted vectors."""
@@ -311,15 +292,13 @@ class Training(Task):
             operations = (
                 (1 if self.is_probe else 3 + self.is_recomputed) * num_clips * self.tera_operations
             )
-            volume = _operations(operations, "model", ("model", size), self.num_models)
+            volume = _operations(operations, ("model", size), self.num_models)
             return volume._replace(loaded_mp=loaded)
         # Frozen networks run under the same autocast.
         passes = ["evaluate" if self.is_probe else "train", *["evaluate"] * self.has_teacher]
         speeds = [(_in_precision(work, recipe.precision), self.backbone) for work in passes]
         amount = num_clips * clip_mp(self.clips)
-        volume = Volume(
-            amount, "MP of clips", tuple(speeds), "model", ("model", size), self.num_models
-        )
+        volume = Volume(amount, tuple(speeds), ("model", size), self.num_models)
         # The backward pass, two thirds of a step, ends at the first trained stage.
         effort = 1.0 if self.is_probe else (1 + (2 + self.is_recomputed) * self.trained_share) / 3
         return volume._replace(loaded_mp=loaded, effort=effort)
@@ -339,10 +318,10 @@ class Testing(Task):
         loaded = tuple(part.megapixels(videos, len(videos)) for part in self.loading)
         if self.tera_operations is not None:
             operations = len(videos) * self.num_clips * self.tera_operations
-            return _operations(operations, "predictions")._replace(loaded_mp=loaded)
+            return _operations(operations)._replace(loaded_mp=loaded)
         amount = len(videos) * self.num_clips * clip_mp(self.clips)
         speeds = ((_in_precision("evaluate", self.precision), self.backbone),)
-        return Volume(amount, "MP of clips", speeds, "predictions", None, 0, loaded_mp=loaded)
+        return Volume(amount, speeds, None, 0, loaded_mp=loaded)
 
 
 class FeatureExtraction(Task):
@@ -361,7 +340,7 @@ class FeatureExtraction(Task):
         num_clips = _sum(videos, lambda v: max(0, stored_frames(v, self.frames) - span) // step + 1)
         speeds = ((_in_precision("evaluate", self.precision), self.backbone),)
         amount = num_clips * clip_mp(self.clips)
-        volume = Volume(amount, "MP of clips", speeds, "features", ("feature", ""), num_clips)
+        volume = Volume(amount, speeds, ("feature", ""), num_clips)
         return volume._replace(loaded_mp=((self.store, _stored_mp(videos, self.frames)),))
 
 
@@ -374,8 +353,8 @@ class Encoding(Task):
     def volume(self, videos: Sequence[AnyVideo]) -> Volume:
         if self.tera_operations is None:
             speeds = (("encode", self.encoder),)
-            return Volume(0, "10^12 operations", speeds, "features", None, 0)
-        return _operations(len(videos) * self.tera_operations, "features")
+            return Volume(0, speeds, None, 0)
+        return _operations(len(videos) * self.tera_operations)
 
 
 class FrameEncoding(Task):
@@ -389,7 +368,7 @@ class FrameEncoding(Task):
         count = _sum(videos, lambda v: math.ceil(stored_frames(v, self.frames) / self.frame_step))
         amount = count * shorter_side(self.frames.size) ** 2 / 1e6
         speeds, size = (("evaluate", self.network),), ("feature", self.network)
-        return Volume(amount, "MP of frames", speeds, "features", size, count)
+        return Volume(amount, speeds, size, count)
 
 
 # Kinds of image processing work, whose CPU time is scaled by the benchmark `flow_slowness`.
@@ -407,8 +386,6 @@ class Jobs(Config):
     work: Work | None = None  # None if the jobs are not estimated.
     videos: tuple[Videos, ...] = ()
     repeats: int | float = 1  # Passes over the videos, summed over the jobs.
-    rows: tuple[str, ...] = ()  # Table rows that need these jobs.
-    num_starts: int = 0  # Processes that these jobs start on a GPU; 0 leaves start-up out.
 
 
 def _in_precision(work: str, precision: Precision) -> str:
@@ -456,11 +433,9 @@ def _mp_at(video: AnyVideo, height_px: int) -> float:
     return height_px**2 * video.width / video.height / 1e6
 
 
-def _operations(
-    amount: float, artifact: str, size: tuple[str, str] | None = None, num_stored: int = 0
-) -> Volume:
+def _operations(amount: float, size: tuple[str, str] | None = None, num_stored: int = 0) -> Volume:
     """Return the workload of a pretrained encoder; `amount` is in TFLOPs."""
-    return Volume(amount, "10^12 operations", (("encode", ""),), artifact, size, num_stored)
+    return Volume(amount, (("encode", ""),), size, num_stored)
 
 
 def clip_mp(clips: ClipConfig) -> float:

@@ -30,8 +30,16 @@ class Job:
         self.function = getattr(getattr(settings, "callable", settings), "function", None)
 
     @cached_property
-    def inputs(self) -> Snakemake:
+    def input(self) -> Snakemake:
         return self.rule.expand_input(self.wildcards)[0]
+
+    @cached_property
+    def resources(self) -> Snakemake:
+        return self.rule.expand_resources(self.wildcards, self.input, 1, {"tmpdir"})
+
+    @cached_property
+    def priority(self) -> Snakemake:
+        return self.rule.expand_priority(self.wildcards, self.input, 1)
 
     @cached_property
     def outputs(self) -> Snakemake:

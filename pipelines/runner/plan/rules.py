@@ -272,7 +272,7 @@ class Rules:
         for path in waiting:
             if (job := self.job_of(str(path))) and job not in jobs:
                 jobs[job] = None
-                waiting += job.inputs
+                waiting += job.input
         return [*reversed(jobs)]
 
     def resolved(self, path: str) -> str:

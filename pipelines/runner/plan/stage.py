@@ -57,6 +57,7 @@ UNHASHED = {"entry.prefer"}  # The files that `prefer` selects are hashed instea
 UNHASHED |= {"clip_folders", "runs.settings.clip_folders"}  # These only locate files.
 UNHASHED |= {"overlap_settings.without_tests"}  # This only hides a remark in the report.
 UNHASHED |= {"own_backbone"}  # This only names a row of a comparison.
+UNHASHED |= {"forecast"}  # It varies with the measured speed of the CPU.
 # Dataset roots are not hashed either, so that moving a dataset repeats nothing.
 _ROOT = re.compile(r'"root":"(?:[^"\\]|\\.)*"')
 

@@ -7,6 +7,7 @@ import pytest
 
 from pipelines.io import gpu_slots
 from pipelines.runner.costs import hardware, loader_memory, planned_work
+from pipelines.runner.costs.cost_table import Cost, cost_rows
 from pipelines.runner.costs.device_memory import fitted_groups
 from pipelines.runner.costs.estimates import (
     GPU_START,
@@ -18,8 +19,8 @@ from pipelines.runner.costs.forecast import forecast, sample_videos
 from pipelines.runner.costs.job_forecast import job_minutes
 from pipelines.runner.costs.job_time import JobTime, describe_data_wait
 from pipelines.runner.costs.loader_workers import affordable_workers, needed_workers
-from pipelines.runner.costs.planned_work import grouped, job_groups
-from pipelines.runner.costs.schedule import Demand, Resources, makespan
+from pipelines.runner.costs.planned_work import job_groups
+from pipelines.runner.costs.schedule import Demand, Resources, simulate
 from pipelines.runner.costs.work import TypicalVideo
 from pipelines.runner.plan.evaluation import finetune
 from pipelines.runner.plan.evaluation import test_model as plan_test
@@ -37,6 +38,10 @@ from pipelines.runner.plan.video import decode_frames
 
 class FakeJob(SimpleNamespace):
     __hash__, __eq__ = object.__hash__, object.__eq__
+
+
+def makespan(*arguments):
+    return max(slot.end for slot in simulate(*arguments).values())
 
 
 def job_at(plan, name, address, **wildcards):
@@ -117,6 +122,26 @@ def test_a_training_waits_for_all_flow_unless_cores_are_reserved(num_preprocessi
     total = makespan(jobs, seconds, Resources(4, 1, num_preprocessing))
 
     assert total == pytest.approx(expected, abs=1)
+
+
+@pytest.mark.parametrize(("flow_hours", "bottleneck"), [(1, "GPU"), (9, "CPU")])
+def test_the_table_names_methods_first_score_and_bottleneck(flow_hours, bottleneck):
+    flow = FakeJob(name="extract_flow", wildcards={})
+    jobs, costs = {flow: Demand(Resources(1), 0, [])}, {flow: Cost(0, flow_hours, 5)}
+    for method, hours in ("mosi", 1), ("modist", 2):
+        network = FakeJob(name="pretrain", wildcards={})
+        test = FakeJob(name="test_model", wildcards={"method": method})
+        jobs[network] = Demand(Resources(1, 1), 0, [flow])
+        jobs[test] = Demand(Resources(1, 1), 0, [network], priority=1)
+        costs |= {network: Cost(hours), test: Cost(0.5)}
+    seconds = {job: 3600 * (cost.gpu_hours + cost.core_hours) for job, cost in costs.items()}
+
+    *rows, total, first, last = cost_rows(jobs, costs, simulate(jobs, seconds, Resources(4, 1)), "")
+
+    assert [row.rows for row in rows] == ["", "mosi", "mosi", "modist", "modist"]
+    assert total[2:7] == (5, 4, flow_hours, 5, flow_hours + 4)
+    assert first.wall_hours == flow_hours + 1.5
+    assert bottleneck in last.remark
 
 
 def test_lengths_come_from_the_files_that_open(make_plan, make_video, tmp_path):
@@ -352,11 +377,8 @@ def test_a_gpu_starts_once_for_each_training_and_once_for_all_shards(make_plan, 
     def with_start(seconds):
         monkeypatch.setitem(measured_throughputs(), GPU_START, seconds)
         estimate = forecast(plan, demands, Resources(2, 1))
-        samples = {"demo": sample_videos(plan, "demo")}
-        table = estimate_from_samples(grouped(job_groups(plan, demands), {}), samples)
-        return np.array(
-            [estimate.seconds / 3600, estimate.total.gpu_hours, table["gpu_hours"].sum()]
-        )
+        total = estimate.rows[-3]
+        return np.array([estimate.seconds / 3600, estimate.total.gpu_hours, total.gpu_hours])
 
     assert with_start(3600) - with_start(0) == pytest.approx([3, 3, 3], rel=0.01)
 

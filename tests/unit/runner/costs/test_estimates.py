@@ -1,18 +1,17 @@
 import math
+from unittest.mock import patch
 
 import pandas as pd
 import pytest
 from msgspec.structs import replace
 
 from pipelines.models.backbones import BACKBONES, build_backbone
-from pipelines.runner.costs import build_plan, estimates, work
-from pipelines.runner.costs.estimates import estimate, with_sums
+from pipelines.runner.costs import estimates, work
 from pipelines.runner.costs.work import Jobs, Videos, stored_frames
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.training import RecipeConfig, ScheduleConfig
-from pipelines.video.datasets.manifest import ProbedVideo, write_manifest
+from pipelines.video.datasets.manifest import ProbedVideo
 from tests.benchmarks.backbone_sizes import bytes_per_megapixel, giga_operations
-from tests.commands import run_command
 
 
 def video(number, role="train", num_frames=100, fps=30.0):
@@ -49,6 +48,15 @@ MEASURED = {
 }
 
 
+def estimate(jobs, videos, measured):
+    """Return the estimate from all videos instead of a sample."""
+    with (
+        patch.object(estimates, "measured_throughputs", lambda: measured),
+        patch.object(Videos, "like", lambda part, sample: sample),
+    ):
+        return estimates.estimate_from_samples(jobs, videos)
+
+
 def test_every_speed_is_measured_once_and_positive():
     with estimates.MEASURED.open(newline="") as table:
         num_rows = len(table.readlines()) - 1
@@ -70,15 +78,6 @@ def test_stored_frames_are_every_so_many_th(num_frames, target_fps, max_frames):
     assert stored_frames(video(0, num_frames=num_frames), frames) == literal
 
 
-def test_videos_are_those_of_the_roles_or_all():
-    videos = [video(0), video(1, "test"), video(2, "unlabelled")]
-    part = Videos("mine", "split1", ("train", "unlabelled"), 57)
-
-    assert replace(part, percent=100).select({"mine": videos}) == [videos[0], videos[2]]
-    assert ALL.select({"mine": videos}) == videos
-    assert part.named() == "mine.split1@57%"
-
-
 @pytest.mark.parametrize("num_frames", [4, 15, 29, 30, 100])
 def test_clips_side_by_side_are_those_of_a_literal_loop(num_frames):
     starts = [start for start in range(0, num_frames, 15) if start + 15 <= num_frames]
@@ -93,24 +92,20 @@ def test_clips_side_by_side_are_those_of_a_literal_loop(num_frames):
 def test_hours_and_disk_are_amounts_times_what_was_measured():
     jobs = [
         Jobs("decode_frames", 5, work.Decoding(FRAMES), (ALL,)),
-        Jobs("finetune", 3, TRAINING, (TRAIN,), 3, ("random", "mers")),
+        Jobs("finetune", 3, TRAINING, (TRAIN,), 3),
         Jobs("index_frames", 1),
     ]
 
-    table = with_sums(estimate(jobs, {"mine": [video(n) for n in range(7)]}, MEASURED))
+    table = estimate(jobs, {"mine": [video(n) for n in range(7)]}, MEASURED)
 
-    decoded, tuned, other, total = table.to_dict("records")
+    decoded, tuned, other = table.to_dict("records")
     assert decoded["cpu_hours"] == pytest.approx(7 * 100 * 0.0768 / 100, rel=1e-2)
     assert decoded["disk_gb"] == pytest.approx(7 * 100 * 0.02 * 1e6 / 1e9)
     # Three trainings; 4 epochs; 7 videos in steps of 3 are 3 steps; 3 videos of 2 clips.
     clips = 3 * 4 * 3 * 3 * 2
     assert tuned["cpu_hours"] == pytest.approx(clips * 8 * 2500 / 1e6 / 2, rel=1e-2)
-    assert (tuned["rows"], tuned["videos"]) == ("random mers", "mine.split1")
     assert tuned["disk_gb"] == pytest.approx(0.15)
     assert math.isnan(other["cpu_hours"])
-    assert total["jobs"] == 9
-    assert total["cpu_hours"] == pytest.approx(decoded["cpu_hours"] + tuned["cpu_hours"], rel=1e-2)
-    assert "index_frames" in total["remark"]
 
 
 def test_a_teacher_looks_at_every_clip_too():
@@ -175,12 +170,11 @@ def test_a_paper_takes_gpu_days_and_what_no_gpu_does():
     ]
     table = estimate(jobs, {"mine": [video(n) for n in range(7)]}, measured)
 
-    total = estimates.total_of("Some paper", ["mine_table1"], table)
+    total = estimates.Total.of(table)
 
-    assert total["gpu_hours"] == pytest.approx(table["gpu_hours"][0])
+    assert total.gpu_hours == pytest.approx(table["gpu_hours"][0])
     # 7 videos of 100 frames of 240 x 320 px at half the height.
-    assert total["cpu_hours"] == pytest.approx(7 * 100 * 0.0192 / 10, rel=1e-2)
-    assert total["jobs"] == 3
+    assert total.cpu_hours == pytest.approx(7 * 100 * 0.0192 / 10, rel=1e-2)
 
 
 def test_tracking_on_one_scale_takes_half_the_time_of_a_pyramid():
@@ -223,7 +217,7 @@ def test_loading_is_counted_apart_for_every_visit_of_a_video():
     hours = 2 * 4 * 6 * (16 * 0.02 / 2 + 32 * 0.0192 / 8)
     assert table["loading_hours"][1] == pytest.approx(hours, rel=1e-2)
     assert table["cpu_hours"][0] == table["cpu_hours"][1]
-    assert estimates.total_of("Paper", [], table)["loading_hours"] == pytest.approx(hours, rel=1e-2)
+    assert estimates.Total.of(table).loading_hours == pytest.approx(hours, rel=1e-2)
 
 
 def test_an_estimate_from_a_sample_equals_that_from_the_manifest():
@@ -249,11 +243,11 @@ def test_an_estimate_from_a_sample_equals_that_from_the_manifest():
     ("total", "figures"),
     [
         ((2400, 24_000, 2400, 9940), ("100 GPU-days", "1,100 core-days", "9.9 TB")),
-        ((0, 0.5, 0.00012, 20), ("0 GPU-hours", "0.00012 core-hours", "20 GB")),
+        ((0, 0, 0.00012, 20), ("0 GPU-hours", "0.00012 core-hours", "20 GB")),
     ],
 )
 def test_totals_have_two_digits_and_a_fitting_unit(total, figures):
-    text = str(estimates.Total(*total, unmeasured=()))
+    text = f"{estimates.Total(*total).times()}, {estimates.disk_size(total[-1])}"
 
     assert all(figure in text for figure in figures)
 
@@ -279,28 +273,10 @@ def test_clusters_of_kinetics_take_the_measured_time_and_four_copies_of_the_vect
     assert joint.memory_gb(len(videos)) == pytest.approx(8.0, rel=0.01)
 
 
-def test_what_was_not_measured_stays_empty_and_is_said():
+def test_what_was_not_measured_stays_empty():
     jobs = [Jobs("finetune", 1, replace(TRAINING, backbone="other"), (TRAIN,))]
 
-    row, total = with_sums(estimate(jobs, {"mine": [video(0)]}, MEASURED)).to_dict("records")
-
-    assert math.isnan(row["cpu_hours"])
-    assert "train other not measured on a CPU" in row["remark"]
-    assert "cpu_hours without finetune" in total["remark"]
-    assert math.isnan(total["cpu_hours"])
-
-
-def test_the_command_writes_the_table(tmp_path):
-    write_manifest(tmp_path / "manifest.parquet", [video(0), video(1)], {})
-    jobs = [Jobs("decode_frames", 2, work.Decoding(FRAMES), (ALL,)), Jobs("index_frames", 1)]
-
-    run_command(
-        build_plan, jobs=jobs, manifests=[tmp_path / "manifest.parquet"], out=tmp_path / "plan.csv"
-    )
-
-    table = pd.read_csv(tmp_path / "plan.csv")
-    assert [*table.columns] == [*estimates.COLUMNS]
-    assert [*table["stage"]] == ["decode_frames", "index_frames", "total"]
+    assert estimate(jobs, {"mine": [video(0)]}, MEASURED).isna().all(axis=None)
 
 
 def test_the_work_of_published_encoders_follows_from_their_size():

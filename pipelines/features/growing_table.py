@@ -33,6 +33,7 @@ from pipelines.features.table_store import (
 from pipelines.io.atomic import rename, sibling
 from pipelines.io.errors import PipelineError
 from pipelines.io.file_identity import digest_of
+from pipelines.io.progress import RESULTS_SAVED
 from pipelines.io.written_files import check_output
 from pipelines.video.unfinished import Unfinished
 from pipelines.video.video_paths import locator
@@ -252,7 +253,10 @@ class GrowingTable:
         encoder = self.request.encoder
         values = json.dumps(self.request.segments() | encoder.class_settings)
         stamp = {**self._stamp, **encoder.description.as_stamp(), "request": values}
-        return write_batches(path, batches, self._schema, stamp)
+        num_rows = write_batches(path, batches, self._schema, stamp)
+        if self._stamp:
+            log.info("%s: %s", path.name, RESULTS_SAVED)
+        return num_rows
 
     def _save_part(self, batches: Iterable[Batch] | None = None) -> None:
         """Save the finished videos that are still in memory, or else `batches`."""

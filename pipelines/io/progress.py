@@ -24,6 +24,8 @@ _LINE = re.compile(
 
 # Log messages of a training that the workflow parses. Each is followed by a step number.
 CHECKPOINT_SAVED, RESUMED = "saved a checkpoint after step", "resumed after step"
+# Log message of any other job that would resume from what it has saved.
+RESULTS_SAVED = "saved results, from which this job would resume"
 
 log = logging.getLogger(__name__)
 

@@ -1,14 +1,15 @@
-"""Continue a training that a scheduler has stopped at its time limit, if it has made progress."""
+"""Continue a job that a scheduler has stopped at its time limit, if it has made progress."""
 
 import logging
 import re
 
-from pipelines.io.progress import CHECKPOINT_SAVED
+from pipelines.io.progress import CHECKPOINT_SAVED, RESULTS_SAVED
 from pipelines.runner.plan.job import Snakemake
 from pipelines.runner.terminal import read_log
 
 # How the Slurm plugin reports a job that has reached its time limit.
 TIMEOUT = "SLURM status is: 'TIMEOUT'"
+_SAVED = re.compile(rf"^(.*(?:{CHECKPOINT_SAVED} (\d+)|{RESULTS_SAVED}))", re.MULTILINE)
 _CRASH = re.compile(r"^(\d\d:\d\d:\d\d ERROR |Traceback |Fatal Python error)", re.MULTILINE)
 # torchrun answers a scheduler's SIGTERM with a traceback.
 _TERMINATED = re.compile(r"SignalException: Process \d+ got signal")
@@ -23,7 +24,7 @@ class TimeLimits(logging.Handler):
     def __init__(self, workflow: Snakemake, is_slurm: bool = True) -> None:
         super().__init__()
         self._workflow, self._is_slurm = workflow, is_slurm
-        self._steps: dict[int, int] = {}  # The step of each job's checkpoint at its last timeout.
+        self._saved: dict[int, str] = {}  # Each job's last line of `_SAVED`, at its last timeout.
 
     def emit(self, record: logging.LogRecord) -> None:
         fields = vars(record)
@@ -39,10 +40,12 @@ class TimeLimits(logging.Handler):
             # logged an error.
             if not self._is_slurm and _CRASH.search(text) and not _TERMINATED.search(text):
                 continue
-            step = max(map(int, re.findall(rf"{CHECKPOINT_SAVED} (\d+)", text)), default=0)
-            if step > self._steps.get(job.jobid, 0):
+            *_, (line, step) = [("", ""), *_SAVED.findall(text)]
+            # An attempt that never started leaves the former one's log.
+            if line and line != self._saved.get(job.jobid):
+                self._saved[job.jobid] = line
                 # `continues_after` tells the other log handlers that this is no failure.
-                self._steps[job.jobid] = fields["continues_after"] = step
+                fields["continues_after"] = f"step {step}" if step else "its saved results"
                 fields["paused_by"] = (
                     "time limit" if self._is_slurm else "killed, as at a time limit"
                 )

@@ -76,9 +76,9 @@ class DatasetOptions(Config, kw_only=True):
 
     # The dataset's folder: absolute, relative to the working directory, or starting with ~.
     root: Annotated[str, Meta(min_length=1)]
-    # Number of extraction jobs; null derives it from the number of videos. Videos are assigned to
-    # shards by a hash of their id, so adding videos affects only their shards. Changing the number
-    # repeats all extraction, so the workflow asks you to confirm it first.
+    # Number of extraction jobs; null derives it from the number and length of the videos. Videos
+    # are assigned to shards by a hash of their id, so adding videos affects only their shards.
+    # Changing the number repeats all extraction, so the workflow asks you to confirm it first.
     num_shards: Annotated[int, Meta(ge=1, le=9999)] | None = None
     # Classes to use: a list of names, or a number N for the first N in alphabetical order; null
     # means all. Unlabelled videos are always used.

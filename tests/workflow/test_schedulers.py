@@ -9,7 +9,7 @@ from snakemake.resources import Resources
 from snakemake.settings.types import DeploymentMethod
 
 from pipelines.io.errors import ConfigError
-from pipelines.io.progress import CHECKPOINT_SAVED
+from pipelines.io.progress import CHECKPOINT_SAVED, RESULTS_SAVED
 from pipelines.runner import deployment, schedulers, slurm
 from pipelines.runner.time_limits import TimeLimits
 from tests.workflow.workspace import REPOSITORY
@@ -22,6 +22,7 @@ pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="needs sh")
     [
         ([f"{CHECKPOINT_SAVED} 5", f"{CHECKPOINT_SAVED} 9"], [True, True]),
         ([f"{CHECKPOINT_SAVED} 5", "resumed"], [True, False]),
+        ([f"12:00:0{n} INFO {RESULTS_SAVED}" for n in (1, 2, 2)], [True, True, False]),
         ([f"{CHECKPOINT_SAVED} 5\n12:00:00 ERROR ValueError: NaN"], [False]),
         ([f"{CHECKPOINT_SAVED} 5\nFatal Python error: Segmentation fault"], [False]),
         ([f"{CHECKPOINT_SAVED} 5\nTraceback (\nSignalException: Process 7 got signal: 15"], [True]),

@@ -8,9 +8,9 @@ import itertools
 import logging
 import math
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from functools import cache
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from functools import cache, partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -26,6 +26,7 @@ from pipelines.labs.datasets.recordings import AnnotatedDataset, Recording
 from pipelines.labs.studies.study_time import review_times
 from pipelines.runner.datasets import catalog
 from pipelines.runner.datasets.select_split import encode_list, shard_files, split_videos
+from pipelines.runner.plan.headers import mean_seconds
 from pipelines.runner.plan.stage import scratch_file
 from pipelines.settings.datasets import WHOLE, CsvOptions, SourceEntry, parse_entry, parse_part
 from pipelines.settings.load import Settings
@@ -46,7 +47,7 @@ from pipelines.video.probed_files import check_skipped_share, read_probed
 log = logging.getLogger(__name__)
 
 # A shard is about ten minutes of work. Small datasets get smaller shards, to keep all cores busy.
-VIDEOS_PER_SHARD = 500
+VIDEOS_PER_SHARD, SECONDS_PER_SHARD = 500, 5000
 VIDEOS_PER_SMALL_SHARD = 100
 NUM_CORES = 8
 # A dataset is resharded when it has grown by this factor, as after a first try on a few videos.
@@ -62,16 +63,35 @@ def blaming(place: str, kind: type[PipelineError] = PipelineError) -> Iterator[N
         raise ConfigError(f"{place}: {error}") from error
 
 
-def choose_shard_count(dataset: str, num_videos: int, results: Path, num_files: int = 0) -> int:
+def choose_shard_count(
+    dataset: str,
+    num_videos: int,
+    results: Path,
+    num_files: int = 0,
+    video_seconds: Callable[[], float] = float,
+) -> int:
     """Return the number of shards for a dataset without the setting `num_shards`.
 
     The number of shards already on disk is preferred, since changing it reruns all jobs. If
     `num_files` is given, there are at most that many shards, since the segments of one recording
-    share a shard.
+    share a shard. `video_seconds` reads the mean length of a sample.
     """
-    wanted = min(_shards_for(num_videos), num_files or num_videos or 1)
+    most = num_files or num_videos or 1
+    wanted = min(_shards_for(num_videos), most)
     present = max(_present_counts(dataset, results), default=0)
+    # Footage alone reshards nothing: the number of videos must have grown too.
+    if most > present and not _has_probed(dataset, present, results, num_videos / MAX_GROWTH):
+        wanted = min(most, max(wanted, math.ceil(num_videos * video_seconds() / SECONDS_PER_SHARD)))
     return present if present and wanted <= MAX_GROWTH * present else wanted
+
+
+def _has_probed(dataset: str, num_shards: int, results: Path, num_videos: float) -> bool:
+    """Return whether the shards on disk have at least so many videos."""
+    paths = (results / "data" / dataset / "probed").glob(f"shard-????-of-{num_shards:04d}.parquet")
+    with suppress(PipelineError):  # A damaged file is reported by the job that reads it.
+        counts = itertools.accumulate(len(read_probed(path)) for path in paths)
+        return any(count >= num_videos for count in counts)
+    return True
 
 
 def _shards_for(num_videos: int) -> int:
@@ -307,7 +327,8 @@ class Datasets:
         configured: int | None = entry.get("num_shards")
         if configured is None:
             num_files = len({video.path for video in self.videos(dataset).videos})
-            total = choose_shard_count(dataset, num_videos, RESULTS, num_files)
+            seconds = partial(mean_seconds, entry["root"], self.videos(dataset).videos)
+            total = choose_shard_count(dataset, num_videos, RESULTS, num_files, seconds)
         elif dataset in self._settings.user_sharded or self.adapter(dataset).is_generated:
             total = configured
             # Advise only before the first run: resharding repeats all jobs.

@@ -47,6 +47,18 @@ def test_the_number_stays_until_there_are_many_more_videos(results, num_videos, 
     assert choose_shard_count("mine", num_videos + 100, results) == expected
 
 
+@pytest.mark.parametrize(("num_probed", "expected"), [(0, 72), (2, 72), (30, 1)])
+def test_long_recordings_get_more_shards_unless_many_are_finished(
+    tmp_path, monkeypatch, num_probed, expected
+):
+    monkeypatch.setattr("pipelines.runner.plan.datasets.read_probed", lambda _: range(num_probed))
+    if num_probed:
+        (tmp_path / "data/mine/probed").mkdir(parents=True)
+        (tmp_path / "data/mine/probed/shard-0000-of-0001.parquet").touch()
+
+    assert choose_shard_count("mine", 100, tmp_path, 100, lambda: 3600) == expected
+
+
 @pytest.mark.parametrize(
     ("built_in", "num_videos", "are_long", "expected"),
     [

@@ -2,6 +2,7 @@
 
 import argparse
 import logging
+import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -46,7 +47,31 @@ def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -
         default="",
         help="such as gpu or paper (default: that of the last run, or else cpu_pretraining)",
     )
+    parser.add_argument(
+        "--hours",
+        type=_hours,
+        metavar="H",
+        help="fit the pretraining's length, so that the whole command takes this long (default: "
+        "those of the method's last run)",
+    )
+    parser.add_argument(
+        "-n",
+        "--dry-run",
+        action="store_true",
+        help="only check the videos, write the settings, and forecast the time and disk space",
+    )
+    parser.add_argument(
+        "--workflow-profile",
+        metavar="NAME",
+        help="with --dry-run: forecast for this profile's machine, such as 1_gpu",
+    )
     add_cores(parser)
+
+
+def _hours(text: str) -> float:
+    if not re.fullmatch(r"\d{0,4}\.?\d+", text) or not float(text):
+        raise argparse.ArgumentTypeError(f"expected a number such as 12 or 0.5, found {text}")
+    return float(text)
 
 
 def _pretrain(args: argparse.Namespace) -> None:
@@ -54,21 +79,28 @@ def _pretrain(args: argparse.Namespace) -> None:
     from pipelines.cli.pretrain_settings import SettingsFile
     from pipelines.runner.installation import check_commands
 
+    if args.workflow_profile and not args.dry_run:
+        raise ConfigError(
+            "--workflow-profile: expected --dry-run too. A local run finds its GPU by itself; for "
+            "a profile, use `motion make` afterwards, as the settings file shows"
+        )
     check_folders(args.folder, args.labelled)
     check_commands(["pipelines.papers.pretraining.method"])
     with SettingsFile.locked():
         file, videos = _read_settings(args)
         source = Path("results/data/sources", "+".join(_source_names(file)) + ".parquet")
         with file.saved_unless_refused():
-            _make([source], file, args)
-            file = _fit_to_folder(file, videos, source, args.method)
-        folder = Path("results", f"{file.pool}_{args.method}")
-        _make([folder / name for name in NETWORK_FILES], file, args)
+            _make([source], file.path, args)
+            file = _fit_to_folder(file, videos, source, args)
+        options = [*_run_options(file, args), "--configfile", str(file.path)]
+        launch.run_or_exit([*options, "-n"] if args.dry_run else options)
+        if args.dry_run:
+            return
+        folder = _network_folder(file, args.method)
         if file.is_scored:
             from pipelines.cli.pretrain_score import print_probe, print_score
 
             print_probe(file, folder)
-            _make([Path("results", f"{file.name}_leaderboard.csv")], file, args)
             print_score(file, args.method)
     print_line(f"The pretrained network is {folder.as_posix()}, with its training curves. Next:")
     if not file.is_scored:
@@ -86,6 +118,8 @@ def _read_settings(args: argparse.Namespace) -> tuple[SettingsFile, Videos]:
     has_images = inputs.are_photos or inputs.are_numbered_images
     are_photos = inputs.are_photos if has_images else None
     file = read_file(inputs.videos, args.method, args.labelled, args.preset, are_photos)
+    if args.hours:
+        file = file.with_time_budget(args.method, {"hours": args.hours})
     if inputs.are_photos and args.method != "mosi":
         raise ConfigError(
             f"{args.method} learns from motion: expected videos in {args.folder}, found images, "
@@ -102,7 +136,9 @@ def _read_settings(args: argparse.Namespace) -> tuple[SettingsFile, Videos]:
     return file, inputs.videos
 
 
-def _fit_to_folder(file: SettingsFile, videos: Videos, source: Path, method: str) -> SettingsFile:
+def _fit_to_folder(
+    file: SettingsFile, videos: Videos, source: Path, args: argparse.Namespace
+) -> SettingsFile:
     """Adapt batch sizes, clusters and schedules to the dataset's size; log and save them."""
     from pipelines.cli import pretrain_notices as notices
     from pipelines.cli.pretrain_schedules import trainings_of
@@ -112,6 +148,7 @@ def _fit_to_folder(file: SettingsFile, videos: Videos, source: Path, method: str
     from pipelines.video.datasets.manifest import read_manifest
     from pipelines.video.datasets.select_source import read_source
 
+    method = args.method
     probed = read_manifest(Path("results/data", file.name, f"splits/{SPLIT}.parquet"))
     notices.name_skipped(file, videos)
     source_ids = read_source(source)
@@ -119,6 +156,8 @@ def _fit_to_folder(file: SettingsFile, videos: Videos, source: Path, method: str
     clips = _usable([video for video in probed if video.video_id in source_ids], frames, method)
     num_labelled = _count_labelled(file)
     file, lowered = for_few_videos(file, method, len(clips))
+    if file.time_budget(method):
+        file = _fit_to_hours(file, len(clips), num_labelled, args)
     file = fitted(file, len(clips), num_labelled)
     trainings = [*trainings_of(file.row(method), len(clips), num_labelled)]
     num_files = len({clip.path for clip in clips})
@@ -128,11 +167,26 @@ def _fit_to_folder(file: SettingsFile, videos: Videos, source: Path, method: str
     log.info("Pretraining on %d %s%s", num_files, kind, in_segments)
     if lowered:
         log.warning(f"{len(clips)} clips are few, so this lowers {lowered}")
+    if budget := file.time_budget(method):
+        log.info("These lengths fit the whole command into %g hours:", budget["hours"])
     for training in trainings:
         log.info("  %s", training.describe(num_frames))
     notices.check_lengths(trainings)
     file.save()
     return file
+
+
+def _fit_to_hours(
+    file: SettingsFile, num_clips: int, num_labelled: int, args: argparse.Namespace
+) -> SettingsFile:
+    from pipelines.cli.pretrain_hours import Fitting
+
+    def make(model: Path, settings: Path) -> None:
+        _make([model], settings, args)
+
+    fitting = Fitting(file, args.method, num_clips, num_labelled)
+    budget = fitting.budget(_run_options(file, args), None if args.dry_run else make)
+    return file.with_time_budget(args.method, budget)
 
 
 def _describe(file: SettingsFile, method: str, are_photos: bool) -> Iterator[str]:
@@ -159,7 +213,8 @@ def _describe(file: SettingsFile, method: str, are_photos: bool) -> Iterator[str
             )
     if file.is_scored:
         root = file.values["datasets"][target["dataset"]]["root"]
-        yield f"The score on {root} runs the training with {plural(len(target['seeds']), 'seed')}"
+        work = "pretrains and fine-tunes" if target["pretraining_seed"] is None else "fine-tunes"
+        yield f"The score on {root} {work} with {plural(len(target['seeds']), 'seed')}"
     if keys := unread_edits(file, method):
         yield f"No job of this run reads {', '.join(keys)}"
 
@@ -172,8 +227,24 @@ def _source_names(file: SettingsFile) -> list[str]:
     return [entry._replace(split=entry.split or SPLIT).part() for entry in entries]
 
 
-def _make(files: Sequence[Path], file: SettingsFile, args: argparse.Namespace) -> None:
-    options = [*(path.as_posix() for path in files), "--configfile", str(file.path)]
+def _network_folder(file: SettingsFile, method: str) -> Path:
+    return Path("results", f"{file.pool}_{method}")
+
+
+def _run_options(file: SettingsFile, args: argparse.Namespace) -> list[str]:
+    """Return all results of the command, and its machine. A dry run may name a larger one."""
+    options = [(_network_folder(file, args.method) / name).as_posix() for name in NETWORK_FILES]
+    if file.is_scored:
+        options.append(f"results/{file.name}_leaderboard.csv")
+    if args.workflow_profile:
+        options += ["--workflow-profile", args.workflow_profile]
+    if args.cores:
+        options += ["--cores", str(args.cores if args.dry_run else num_processors())]
+    return options
+
+
+def _make(files: Sequence[Path], settings: Path, args: argparse.Namespace) -> None:
+    options = [*(path.as_posix() for path in files), "--configfile", str(settings)]
     launch.run_or_exit([*options, "--cores", str(num_processors())] if args.cores else options)
 
 

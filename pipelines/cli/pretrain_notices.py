@@ -7,9 +7,7 @@ from pathlib import Path
 from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.pretrain_schedules import Training
 from pipelines.cli.pretrain_settings import WHOLE_FOLDER, SettingsFile
-from pipelines.io.provenance import project_folder
 from pipelines.runner.plan.exports import export_network
-from pipelines.runner.plan.plan import Plan
 from pipelines.settings.sections import leaves
 from pipelines.video.probed_files import Problem, read_problems
 from pipelines.video.segments import frames_of, recording_id
@@ -22,7 +20,7 @@ def name_skipped(file: SettingsFile, videos: Videos, finished_method: str = "") 
 
     If `finished_method` names a pretraining method, also warn of the videos that its jobs skipped.
     """
-    plan = Plan(file.settings, project_folder() / "workflow/tables", is_main_process=False)
+    plan = file.plan()
     if finished_method:
         export_network(plan, file.pool, finished_method)  # Called only to fill `plan.stages`.
     labelled = [plan.dataset(file.name)] if file.is_scored else []

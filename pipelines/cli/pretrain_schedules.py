@@ -7,6 +7,7 @@ from functools import cache
 from typing import NamedTuple
 
 import msgspec
+import numpy as np
 
 from pipelines.runner.offline import read_quietly
 from pipelines.settings.row_settings import RowSettings
@@ -14,8 +15,9 @@ from pipelines.settings.sections import Section, at_path, is_known, is_within
 from pipelines.settings.training import RecipeConfig, ValidationConfig, scaled_drops
 
 # Each training runs for at least as many steps as in this preset, whose schedules were chosen for
-# 873 clips.
-REFERENCE_PRESET = "laptop_pretraining"
+# this many clips.
+REFERENCE_PRESET, REFERENCE_CLIPS = "laptop_pretraining", 873
+KINETICS_CLIPS = 240_000
 MIN_EPOCHS = 5
 TEACHER, STUDENT = "training.motion_teacher", "training.self_training"
 
@@ -30,7 +32,10 @@ class Training(NamedTuple):
 
     @property
     def num_steps(self) -> int:
-        return math.ceil(self.recipe.schedule.length * self._steps_per_unit)
+        return self.num_steps_at(self.recipe.schedule.length)
+
+    def num_steps_at(self, length: int) -> int:
+        return math.ceil(length * self._steps_per_unit)
 
     @property
     def num_epochs(self) -> float:
@@ -45,7 +50,7 @@ class Training(NamedTuple):
         if self.row.variant.preset.built_in == "smoke":
             return 0
         min_steps = math.ceil(MIN_EPOCHS * self.num_clips / self.recipe.videos_per_step)
-        reference, key = _reference_preset(), f"{self.key}.schedule.length"
+        reference, key = _built_in(REFERENCE_PRESET), f"{self.key}.schedule.length"
         return max(min_steps, at_path(reference, key)) if is_known(reference, key) else min_steps
 
     @property
@@ -57,22 +62,35 @@ class Training(NamedTuple):
         """`min_steps` in the schedule's unit."""
         return math.ceil(self.min_steps / self._steps_per_unit)
 
-    def lengthened(self) -> Section:
-        """Return overrides that scale the schedule to `min_length`; user-set values stay."""
-        schedule, length = self.recipe.schedule, self.min_length
-        factor = length / schedule.length
-        values: Section = {
-            "length": length,
-            "warmup": round(factor * schedule.warmup),
-            "validate_every": round(factor * schedule.validate_every),
-        }
-        if schedule.decay == "step":
-            values["drops"] = [round(factor * drop) for drop in schedule.drops]
-        return {
-            f"{self.key}.schedule.{name}": value
-            for name, value in values.items()
-            if value and not self._is_edited(name)
-        }
+    def scaled(self, scale: float) -> int:
+        """Return the length times `scale`, but at least `min_length`; a user-set length stays."""
+        length = self.recipe.schedule.length
+        return length if self.has_edited_length else max(1, self.min_length, round(scale * length))
+
+    def rescheduled(self, scale: float) -> Section:
+        """Return overrides that fit the schedule to its `scaled` length; user-set values stay."""
+        length = self.scaled(scale)
+        values = self._resized(length) if length != self.recipe.schedule.length else {}
+        return self._overrides({key: values[key] for key in values if not self._is_edited(key)})
+
+    def as_pilot(self, num_steps: int) -> Section:
+        """Return overrides for so many steps, or whole epochs, with one validation."""
+        length = math.ceil(num_steps / self._steps_per_unit)
+        return self._overrides(self._resized(length) | {"validate_every": length})
+
+    def _resized(self, length: int) -> Section:
+        schedule, factor = self.recipe.schedule, length / self.recipe.schedule.length
+        validate_every = max(1, round(factor * schedule.validate_every))
+        values: Section = {"length": length, "validate_every": validate_every}
+        if schedule.warmup:
+            whole = round(factor * schedule.warmup)
+            values["warmup"] = whole if 0 < whole < length else min(1, factor) * schedule.warmup
+        if schedule.decay == "step" and schedule.drops:
+            values["drops"] = scaled_drops(schedule.drops, factor)
+        return values
+
+    def _overrides(self, values: Section) -> Section:
+        return {f"{self.key}.schedule.{name}": value for name, value in values.items()}
 
     def moved_drops(self) -> Section:
         """Return an override that moves the default learning rate drops to fit an edited length."""
@@ -129,9 +147,16 @@ def trainings_of(row: RowSettings, num_clips: int, num_labelled: int) -> Iterato
             yield Training(row, key, recipe, max(1, count - round(held_out * count)))
 
 
+def num_clusters(key: str, num_clips: int) -> int:
+    """Interpolate a number of clusters between `REFERENCE_PRESET` and the paper, on log scales."""
+    counts = [at_path(_built_in(preset), key) for preset in (REFERENCE_PRESET, "paper")]
+    sizes = np.log([REFERENCE_CLIPS, KINETICS_CLIPS])
+    return round(math.exp(np.interp(math.log(num_clips), sizes, np.log(counts))))
+
+
 @cache
-def _reference_preset() -> Section:
-    return read_quietly([]).presets.layered(REFERENCE_PRESET).unedited.values
+def _built_in(preset: str) -> Section:
+    return read_quietly([]).presets.layered(preset).unedited.values
 
 
 def _rounded(number: float) -> str:

@@ -49,7 +49,9 @@ def print_score(file: SettingsFile, method: str) -> None:
     num_tested = int(runs.drop_duplicates("split")["num_videos"].sum())
     interval = "one seed gives no interval"
     if gain["low"] != "":
-        interval = f"95 % interval {gain['low']} to {gain['high']}, from {groups}"
+        seeded = "pretraining" if target["pretraining_seed"] is None else "fine-tuning one network"
+        covered = f"{groups} and the seeds of {seeded}"
+        interval = f"95 % interval {gain['low']} to {gain['high']}, over {covered}"
     print_line(
         f"Top-1 after fine-tuning, on {num_tested} test clips: {gain['row_mean']} %, and "
         f"{gain['baseline_mean']} % from {baseline_title}. Gain: {gain['effect']} points "

@@ -9,16 +9,21 @@ from pathlib import Path
 from pipelines.cli import settings_file
 from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.extract_settings import dataset_name
-from pipelines.cli.pretrain_schedules import trainings_of
+from pipelines.cli.pretrain_schedules import TEACHER, num_clusters, trainings_of
 from pipelines.cli.train import configured_folders, format_root, read_dataset_options
-from pipelines.io.atomic import rewrite_file
+from pipelines.io.atomic import rewrite_file, write_text
 from pipelines.io.errors import ConfigError, PipelineError
+from pipelines.io.file_identity import digest_of
+from pipelines.io.provenance import project_folder
 from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.runner.offline import read_quietly
+from pipelines.runner.plan.exports import export_network
+from pipelines.runner.plan.kept_checkpoints import stage_of
+from pipelines.runner.plan.plan import Plan
 from pipelines.settings.load import Settings
 from pipelines.settings.methods import PAPER_METHODS, PRETRAIN_SUFFIX
 from pipelines.settings.row_settings import RowSettings
-from pipelines.settings.sections import Section, at_path, is_known, leaves, nested
+from pipelines.settings.sections import Section, at_path, canonical, is_known, leaves, nested
 from pipelines.settings.usage import UNSCORED
 
 DEFAULT_PRESET = "cpu_pretraining"
@@ -28,8 +33,8 @@ SEGMENT_SECONDS = 10.0  # The length of a Kinetics clip.
 # A confidence interval needs several seeds.
 SCORED_SEEDS = [0, 1, 2]
 HEADER = """\
-# Each run rewrites any `files`, the papers' methods in the target's `leaderboard`, and the presets
-# whose names end in _fitted or _few_videos. On a cluster:
+# Each run rewrites the papers' methods in the target's `leaderboard`, and the presets whose names
+# end in _fitted or _few_videos. On a cluster:
 # motion make results/{pool}_METHOD/model.pt --configfile {name}.yaml --workflow-profile slurm
 """
 # Minimum number of videos for MoDist and Video LA. They learn to tell videos apart, which is
@@ -45,13 +50,18 @@ VIDEOS_PER_UNIT = {
         "pretraining.video_la_idt.options.kmeans.num_clusters": 2,
     },
 }
+# The preset `gpu` takes these numbers from the dataset's size.
+CLUSTER_KEYS = {
+    "motionfit": ["clustering.kmeans.num_clusters"],
+    "video_la_idt": [*VIDEOS_PER_UNIT["video_la_idt"]],
+}
 FLIP = "clips.horizontal_flip"
 # Each run generates the presets NAME_fitted, which inherits from the user's preset, and
 # NAME_few_videos, which inherits from NAME_fitted. This maps each suffix to the endings of the keys
 # that its preset may set.
 GENERATED_KEYS = {
     "_few_videos": tuple(key for limits in VIDEOS_PER_UNIT.values() for key in limits),
-    "_fitted": (FLIP, ".length", ".warmup", ".validate_every", ".drops"),
+    "_fitted": (FLIP, ".length", ".warmup", ".validate_every", ".drops", ".num_clusters"),
 }
 # Overrides in a new settings file. They remove the base preset's limits on frames and labels, so
 # that all the data is used.
@@ -77,6 +87,26 @@ class SettingsFile(settings_file.SettingsFile):
     def settings(self) -> Settings:
         """The validated configuration; raises a ConfigError if it is invalid."""
         return read_quietly([self.values])
+
+    def plan(self) -> Plan:
+        return Plan(self.settings, project_folder() / "workflow/tables", is_main_process=False)
+
+    def models(self, method: str) -> list[Path]:
+        """Return the path of a method's network, and of the trained ones that it continues."""
+        plan, models = self.plan(), []
+        model = export_network(plan, self.pool, method).made_from["model"]
+        while "recipe" in (stage := stage_of(plan, model)).settings:
+            models.append(Path(model))
+            model = stage.made_from.get("init_from") or ""
+        return models
+
+    def time_budget(self, method: str) -> Section:
+        """Return the method's entry of the target's `time_budgets`; {} without one."""
+        budget: Section = self.resolved()[0]["time_budgets"].get(method, {})
+        return budget
+
+    def with_time_budget(self, method: str, values: Section) -> SettingsFile:
+        return self.changed({"targets": {self.name: {"time_budgets": {method: values}}}})
 
     def advice(self) -> str:
         return HEADER.format(name=self.name, pool=self.pool)
@@ -155,10 +185,39 @@ def read_file(
     if are_photos is not None:
         file = file.changed({"datasets": {name: {"photos": are_photos}}})
     if videos.is_listed:
-        file = file.changed({"datasets": {name: {"files": sorted(videos.files.values())}}})
+        file = _with_files(file, sorted(videos.files.values()))
     if labelled:
         file = _with_labels(file, labelled)
-    return _with_fitted_preset(_with_leaderboard(file, method) if file.is_scored else file)
+    if file.is_scored:
+        file = _with_one_pretraining(_with_leaderboard(file, method))
+    return _with_fitted_preset(file)
+
+
+def _with_files(file: SettingsFile, files: list[str]) -> SettingsFile:
+    """List the folder's videos, unless the user has changed the list of an earlier run."""
+    record, saved = Path("results/data", file.name, "listed_files.txt"), _saved_files(file)
+    if saved and record.exists() and _digest(saved) not in record.read_text("utf-8").split():
+        return file
+    # The saved list returns if this run is refused.
+    write_text(record, f"{_digest(saved)}\n{_digest(files)}\n")
+    return file.changed({"datasets": {file.name: {"files": files}}})
+
+
+def _saved_files(file: SettingsFile) -> list[str]:
+    return file.values["datasets"][file.name].get("files") or []
+
+
+def _digest(files: list[str]) -> str:
+    return digest_of(canonical(files).encode())
+
+
+def _with_one_pretraining(file: SettingsFile) -> SettingsFile:
+    """Fine-tune one network with all seeds, unless each seed's network has been scored already."""
+    is_chosen = "pretraining_seed" in file.values["targets"][file.name]
+    if is_chosen or Path("results", f"{file.name}_leaderboard.csv").exists():
+        return file
+    seed = file.resolved()[0]["seeds"][0]
+    return file.changed({"targets": {file.name: {"pretraining_seed": seed}}})
 
 
 def new_file(name: str, dataset: Section, preset: str = DEFAULT_PRESET) -> SettingsFile:
@@ -279,21 +338,33 @@ def for_few_videos(file: SettingsFile, method: str, num_videos: int) -> tuple[Se
 
 
 def fitted(file: SettingsFile, num_clips: int, num_labelled: int) -> SettingsFile:
-    """Lengthen the schedules that are too short, and copy the user's `horizontal_flip` to recipes.
+    """Fit schedules and clusters to the dataset, and copy the user's `horizontal_flip` to recipes.
 
-    This changes neither values that the user has set in a recipe, nor the schedules of the preset
-    `smoke`.
+    A schedule is scaled by its method's time budget, and lengthened if it is too short. Values that
+    the user has set stay.
     """
     changes: Section = {}
     for method in PAPER_METHODS:
-        row = file.row(method)
+        row, scale = file.row(method), file.time_budget(method).get("scale", 1)
         for training in trainings_of(row, num_clips, num_labelled):
             if training.has_edited_length:
                 changes |= training.moved_drops()
-            elif training.is_short:
-                changes |= training.lengthened()
+            else:
+                changes |= training.rescheduled(1 if training.key == TEACHER else scale)
             flip, key = row.origin(FLIP), f"{training.key}.{FLIP}"
             can_flip = is_known(row.values, key) and not row.usage.disabled_by(key)
             if can_flip and flip.is_edit and not row.origin(key).is_edit:
                 changes[key] = flip.value
+    file = file.changed({"presets": {f"{file.name}_fitted": nested(changes)}})
+    return _with_clusters(file, num_clips) if file.is_for_gpu else file
+
+
+def _with_clusters(file: SettingsFile, num_clips: int) -> SettingsFile:
+    """Take the numbers of clusters from the dataset's size, unless the network is finished."""
+    changes: Section = {}
+    for method, keys in CLUSTER_KEYS.items():
+        is_exported = Path("results", f"{file.pool}_{method}").exists()
+        if not (is_exported and file.models(method)[0].exists()):
+            unset = (key for key in keys if not file.row(method).origin(key).is_edit)
+            changes |= {key: num_clusters(key, num_clips) for key in unset}
     return file.changed({"presets": {f"{file.name}_fitted": nested(changes)}})

@@ -14,6 +14,7 @@ import yaml
 from pipelines import evaluate, load_backbone
 from pipelines.cli.extract_inputs import find_videos
 from pipelines.cli.main import build_parser, main
+from pipelines.cli.pretrain_hours import MIN_PILOT_STEPS, Fitting
 from pipelines.cli.pretrain_settings import for_few_videos, read_file
 from pipelines.io.errors import ConfigError
 from pipelines.models.weights import load_stored_model
@@ -46,7 +47,10 @@ def test_a_copied_folder_embeds_and_exports(folder):
     pretrain, embed, export = re.findall(r"^motion ([^#\n]*)", PAGE, re.MULTILINE)[:3]
     (folder / "videos/broken.mp4").write_text("no video")
 
-    output = motion(folder, f"{pretrain} --preset smoke")
+    forecast = motion(folder, f"{pretrain} --preset smoke --dry-run")
+    assert re.search(r"^pretrain +mosi +1 ", forecast, re.MULTILINE)
+    assert not [*folder.glob("results/**/*.h5")]
+    output = motion(folder, pretrain)
 
     assert all(text in output for text in ("broken.mp4", "r2plus1d-tiny", "embed results/videos_m"))
     refusal = Workspace(folder, REPOSITORY, {}).execute(
@@ -82,7 +86,9 @@ def test_a_score_leaves_test_clips_out_of_the_pretraining(folder, make_video):
     copies = {int(name.partition("copy")[2]) for name in source if "copy" in name}
     assert tested
     assert copies == {number for number in range(12) if number // 2 not in tested}
-    assert re.search(r"95 % interval -?\d", output)
+    assert re.search(r"95 % interval -?\d.*fine-tuning one network", output)
+    for stage in ("teacher", "self_training"):
+        assert len([*Path("results/training", stage).glob("**/model.pt")]) == 1
     assert output.index("untrained") < output.index("fine-tuning, on")
     # The teacher's clips count as seen.
     model = Path("results/videos_motionfit/model.pt")
@@ -187,6 +193,21 @@ def test_mosi_uses_every_photo(tmp_path):
 
     stored = load_stored_model(tmp_path / "results/photos_mosi/model.pt", "pretrain")
     assert stored.meta.notes["num_videos"] == "12"
+
+
+@pytest.mark.slow
+def test_a_pilot_times_a_step_and_leaves_no_network(folder):
+    def make(model, settings):
+        motion(folder, f"make {model} --configfile {settings}")
+        steps.append(pd.read_csv(model.with_name("steps.csv")))
+
+    file, steps = read_file(find_videos([Path("videos")]), "mosi", None, "smoke"), []
+
+    seconds = Fitting(file, "mosi", 3, 0)._time_pilot(make)
+
+    assert len(steps[0]) >= MIN_PILOT_STEPS
+    assert 0 < steps[0]["seconds"].min() <= seconds <= steps[0]["seconds"].max()
+    assert not [*folder.glob("results/**/model.pt")]
 
 
 def test_settings_follow_the_number_of_videos(folder):

@@ -86,7 +86,7 @@ class Diagnostics:
                 "resumes"
             )
         memory = self._memory()
-        return [_summary([step]) | memory for step in steps]
+        return [_summary([step]) | memory | {"seconds": step.seconds} for step in steps]
 
     def end_interval(self) -> dict[str, float]:
         """Summarise the measurements of the steps since the last call."""

@@ -19,6 +19,7 @@ STEP_COLUMNS = {
     "grad_norm": "step_grad_norm",
     "data_wait": "step_data_wait",
     "gpu_peak_gb": "step_gpu_peak_gb",
+    "seconds": None,
 }
 
 

@@ -33,13 +33,13 @@ def teacher_of(plan: Plan, target: str, split: str, seed: int, modality: str) ->
         (name,) = splits
     plan.datasets.check_split(f"targets.{target}.splits", plan.dataset(target), split)
     plan.datasets.check_split(f"targets.{target}.teacher_labels.split", dataset, name)
-    return f"{dataset}.{name}.{modality}.seed{seed}"
+    return f"{dataset}.{name}.{modality}.seed{plan.pretraining_seed(target, seed)}"
 
 
 def initial_model(plan: Plan, target: str, method: str, split: str, seed: int) -> str:
     """Return the path of a method's initial weights, or "" for random initialisation."""
     preset, source = plan.preset(target), plan.datasets.source(target, split)
-    row = transfer_method(method)
+    row, seed = transfer_method(method), plan.pretraining_seed(target, seed)
     if row.teacher and row.stage:
         teacher = teacher_of(plan, target, split, seed, row.teacher)
         train = training.self_train if row.stage == "self_train" else training.distill_motion

@@ -16,7 +16,8 @@ def export_network(plan: Plan, pool: str, pretext: str) -> Stage:
     check_target(plan, target)
     # Register a row, so that the run warns of edited settings that this method ignores.
     plan.add_row(f"{pool}_{pretext}", target, pretext, UNSCORED)
-    split, seed = plan.splits(target)[0], plan.settings.targets[target]["seeds"][0]
+    split = plan.splits(target)[0]
+    seed = plan.pretraining_seed(target, plan.settings.targets[target]["seeds"][0])
     model = initial_model(plan, target, pretext, split, seed)
     training = stage_of(plan, model)
     settings = {

@@ -11,7 +11,6 @@ from pipelines.io.file_identity import digest_if_present, digest_of
 from pipelines.io.system import relative
 from pipelines.papers.tables.definition import yaml_files
 from pipelines.runner.plan.datasets import Datasets
-from pipelines.runner.plan.job import Job
 from pipelines.runner.plan.own_tables import own_tables
 from pipelines.runner.plan.precision import StagesInAnyPrecision
 from pipelines.runner.plan.stage import Stages
@@ -31,7 +30,6 @@ class Workflow(Protocol):
     def asked(self) -> set[str]: ...
     def is_forced(self, rule: str) -> bool: ...
     def finished_comparison(self, target: str) -> Path: ...
-    def jobs_behind(self, files: Iterable[str]) -> list[Job]: ...
     def resolved(self, path: str) -> str: ...
 
 
@@ -86,6 +84,11 @@ class Plan:
         """Return a target's test splits, by default all splits of its dataset."""
         splits: list[str] = self.settings.targets[target]["splits"]
         return splits or [*self.datasets.splits(self.dataset(target))]
+
+    def pretraining_seed(self, target: str, seed: int) -> int:
+        """Return the seed of the teacher and the pretraining of the target's run with `seed`."""
+        shared: int | None = self.settings.targets[target]["pretraining_seed"]
+        return seed if shared is None else shared
 
     def is_based_on(self, target: str, preset: str) -> bool:
         return preset in self.settings.presets.layered(self.preset(target)).chain

@@ -12,10 +12,12 @@ from PIL import Image
 
 from pipelines.cli import pretrain_notices
 from pipelines.cli.extract_inputs import Videos
+from pipelines.cli.pretrain_hours import Fitting
 from pipelines.cli.pretrain_inputs import find_inputs
 from pipelines.cli.pretrain_schedules import MIN_EPOCHS, trainings_of
 from pipelines.cli.pretrain_settings import FLIP, SettingsFile, fitted, for_few_videos, read_file
 from pipelines.io.errors import ConfigError
+from pipelines.runner import launch
 from pipelines.runner.datasets.catalog import remark_on_other_files
 from pipelines.runner.plan.exports import export_network
 from pipelines.runner.plan.ignored_edits import describe_ignored_edits
@@ -354,3 +356,83 @@ def test_a_file_with_comments_is_backed_up_before_it_is_rewritten(comment):
     edit({"clips.num_frames": 6})
 
     assert [backup.read_bytes() for backup in Path().glob("*.bak")] == [former] * bool(comment)
+
+
+def test_the_users_list_of_files_is_kept():
+    after_a_run("mosi", 9).changed({"datasets": {NAME: {"files": ["1.mp4"]}}}).save()
+
+    file = read_file(VIDEOS, "mosi", None, "")
+
+    assert (file.name, file.values["datasets"][NAME]["files"]) == (NAME, ["1.mp4"])
+
+
+def test_a_generated_list_of_files_grows_until_the_user_edits_it():
+    def listed(*names):
+        file = read_file(
+            Videos(Path(), dict(zip(names, names, strict=True)), True), "mosi", None, ""
+        )
+        file.save()
+        return file, file.values["datasets"][file.name]["files"]
+
+    listed("a.mp4")
+    file, files = listed("a.mp4", "b.mp4", "c.mp4")
+    file.changed({"datasets": {file.name: {"files": ["b.mp4"]}}}).save()
+
+    assert len(files) == 3
+    assert listed("a.mp4", "b.mp4", "c.mp4", "d.mp4")[1] == ["b.mp4"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("preset", "num_clips", "expected"),
+    [("gpu", 500, 32), ("gpu", 20_000, 218), ("gpu", 10**6, 1000), ("", 20_000, 32)],
+)
+def test_the_preset_gpu_takes_its_clusters_from_the_folders_size(preset, num_clips, expected):
+    _, values = after_a_run("mosi", num_clips, preset).resolved()
+
+    assert values["clustering"]["kmeans"]["num_clusters"] == expected
+
+
+@pytest.mark.slow
+def test_a_finished_network_and_the_user_keep_their_clusters(monkeypatch):
+    with monkeypatch.context() as released:
+        released.setattr("pipelines.cli.pretrain_settings.CLUSTER_KEYS", {})
+        model = after_a_run("video_la_idt", 20_000, "gpu").models("video_la_idt")[0]
+    for path in model, Path("results/videos_video_la_idt/model.pt"):
+        path.parent.mkdir(parents=True)
+        path.touch()
+    edit({"clustering.kmeans.num_clusters": 50})
+
+    file = after_a_run("video_la_idt", 20_000)
+
+    assert file.models("video_la_idt")[0] == model
+    assert file.resolved()[1]["clustering"]["kmeans"]["num_clusters"] == 50
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("method", ["video_la_idt", "motionfit"])
+def test_hours_scale_the_schedules_by_a_pilot_and_a_second_run_keeps_them(monkeypatch, method):
+    def forecast(options):  # 0.1 s for a step, and 600 s for the rest.
+        num_steps = sum(one.min_steps for one in pretrainings(first))
+        return 600 + 0.1 * num_steps, {"pretrain": 0.1 * num_steps}
+
+    def pretrainings(file):
+        return [one for one in trainings(file, method, 900) if "teacher" not in one.key]
+
+    def fit(hours, step_seconds):
+        monkeypatch.setattr(Fitting, "_time_pilot", lambda *_: step_seconds)
+        file = read_file(VIDEOS, method, None, "").with_time_budget(method, {"hours": hours})
+        budget = Fitting(file, method, 900, 40).budget([], step_seconds and print)
+        (file := fitted(file.with_time_budget(method, budget), 900, 40)).save()
+        return sum(one.num_steps for one in pretrainings(file))
+
+    Path("clips/annotations.csv").write_text("video,label,split1\na/w/1.mp4,a,train\n")
+    first = after_a_run(method, 900, "gpu", Path("clips"))
+    monkeypatch.setattr(launch, "forecast", forecast)
+
+    assert fit(40, None) == pytest.approx(40 * 36_000, rel=0.02)
+    assert (slower := fit(40, 0.4)) == pytest.approx(10 * 36_000, rel=0.03)
+    assert fit(20, None) == pytest.approx(20 * 36_000, rel=0.02)
+    assert fit(40, 0.2) == slower
+    with pytest.raises(ConfigError, match=r"at least 0\.[23]"):
+        fit(0.1, 0.1)

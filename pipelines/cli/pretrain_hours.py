@@ -1,0 +1,142 @@
+"""`motion pretrain --hours`: scale the pretraining schedules, so that the run ends in time.
+
+A dry run of the shortest useful schedules gives the time of all other jobs. The time of a step is
+then measured by a pilot, since the forecast knows neither this GPU nor the machine's load.
+"""
+
+import logging
+import math
+import shutil
+import time
+from collections import ChainMap
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import pandas as pd
+import psutil
+
+from pipelines.cli.pretrain_schedules import TEACHER, Training, trainings_of
+from pipelines.cli.pretrain_settings import SettingsFile, fitted
+from pipelines.io.errors import ConfigError
+from pipelines.runner import launch
+from pipelines.runner.costs.durations import duration
+from pipelines.runner.plan.stage import ADDRESS
+from pipelines.settings.sections import Section, nested
+
+RULES = "pretrain", "self_train"  # Their trainings are scaled.
+# A pilot has this share of the shortest useful schedule, and at least so many steps.
+PILOT_SHARE, MIN_PILOT_STEPS = 0.05, 40
+# After the pilot, a run is refused only if its shortest schedules exceed its hours by this factor.
+MAX_OVERRUN = 1.2
+MIN_SCALE, MAX_SCALE = 1e-6, 1e6
+
+log = logging.getLogger(__name__)
+
+
+class Times(NamedTuple):
+    """Seconds of a pretraining step, of all other jobs, and of the fine-tunings among those."""
+
+    step: float
+    other: float
+    tuning: float
+
+    def with_step(self, step: float) -> Times:
+        """Return the times on a machine whose trainings all differ as much as this step."""
+        return Times(step, self.other + self.tuning * (step / self.step - 1), self.tuning)
+
+
+class Fitting:
+    """Fits one method's trainings to its hours in `file`, which is not `fitted` yet."""
+
+    def __init__(self, file: SettingsFile, method: str, num_clips: int, num_labelled: int) -> None:
+        self._file, self._method, self._counts = file, method, (num_clips, num_labelled)
+        trainings = trainings_of(file.row(method), num_clips, num_labelled)
+        self._trainings = [training for training in trainings if training.key != TEACHER]
+        self._budget = file.time_budget(method)
+        if all(training.has_edited_length for training in self._trainings):
+            raise ConfigError(
+                f"{file.path}: expected either hours or {self._trainings[-1].key}.schedule.length, "
+                f"found both. Remove that length, or --hours and the target's time_budgets.{method}"
+            )
+
+    def budget(self, options: Sequence[str], make: Callable[[Path, Path], None] | None) -> Section:
+        """Return the method's entry of `time_budgets`, with its `scale`.
+
+        `options` name the run's results and machine. `make` builds a file with some settings; it is
+        None in a dry run, which has no pilot.
+        """
+        hours, model = self._budget["hours"], self._at(1).models(self._method)[0]
+        address = ADDRESS.findall(model.as_posix())[0]
+        fitted_to = f"{hours:g} hours, {self._counts[0]} clips, {address}"
+        if scale := self._budget.get("measured", {}).get(fitted_to):
+            return {"scale": scale}
+        times = self._forecast(options)
+        pilot_seconds = times.step * sum(map(_pilot_steps, self._trainings))
+        times = times._replace(other=times.other + pilot_seconds)
+        if make is None:
+            return {"scale": self._scale(times, 0.0, 1.0)}
+        self._scale(times, 0.0, 1.0)  # Refuse before the preprocessing.
+        step_seconds = self._time_pilot(make)
+        times = self._forecast(options).with_step(step_seconds)
+        scale = self._scale(times, time.time() - psutil.Process().create_time(), MAX_OVERRUN)
+        return {"scale": scale, "measured": {fitted_to: scale}}
+
+    def _num_steps(self, scale: float) -> int:
+        return sum(training.num_steps_at(training.scaled(scale)) for training in self._trainings)
+
+    def _scale(self, times: Times, elapsed: float, max_overrun: float) -> float:
+        """Return the factor of the default lengths at which the run takes its hours."""
+        hours = self._budget["hours"]
+        least = elapsed + times.other + times.step * self._num_steps(0)
+        if least > max_overrun * 3600 * hours:
+            unit = 10 ** (math.floor(math.log10(least / 3600)) - 1)
+            raise ConfigError(
+                f"--hours: expected at least {math.ceil(least / 3600 / unit) * unit:g}, found "
+                f"{hours:g}. A useful pretraining takes "
+                f"{duration(times.step * self._num_steps(0))}, and all other work "
+                f"{duration(elapsed + times.other)}"
+            )
+        num_steps = (3600 * hours - elapsed - times.other) / times.step
+        # Bisect on a logarithmic scale. Lengths that are fixed or at their minimum don't follow.
+        low, high = MIN_SCALE, MAX_SCALE
+        while high > 1.001 * low:
+            middle = math.sqrt(low * high)
+            low, high = (middle, high) if self._num_steps(middle) <= num_steps else (low, middle)
+        return float(f"{low:.4g}")
+
+    def _at(self, scale: float) -> SettingsFile:
+        return fitted(self._file.with_time_budget(self._method, {"scale": scale}), *self._counts)
+
+    def _forecast(self, options: Sequence[str]) -> Times:
+        path = self._at(MIN_SCALE).save_for_one_run()
+        # A finished training of these lengths must count too.
+        seconds, by_rule = launch.forecast([*options, "--configfile", str(path), "-R", *RULES])
+        pretraining = sum(by_rule.get(rule, 0) for rule in RULES)
+        if not pretraining:
+            raise ConfigError("--hours: this network has no forecast; set its schedule's length")
+        other = seconds - pretraining
+        return Times(
+            pretraining / self._num_steps(0), other, min(other, by_rule.get("finetune", 0))
+        )
+
+    def _time_pilot(self, make: Callable[[Path, Path], None]) -> float:
+        """Preprocess the videos, train briefly, and return the mean seconds of a step."""
+        log.info("To fit the schedules, a short pilot of the training follows the preprocessing")
+        pilots = (training.as_pilot(_pilot_steps(training)) for training in self._trainings)
+        changes, name = nested(dict(ChainMap(*pilots))), f"{self._file.name}_fitted"
+        # The user's preset needs them too, since its values outrank the fitted ones.
+        presets = dict.fromkeys([name, self._file.values["presets"][name]["base"]], changes)
+        file = self._at(1).changed({"presets": presets})
+        models = file.models(self._method)
+        new_models = [model for model in models if not model.exists()]
+        make(models[0], file.save_for_one_run())
+        # The first steps start the loader, and choose the GPU's kernels.
+        steps = [pd.read_csv(model.with_name("steps.csv"))["seconds"] for model in models]
+        for model in new_models:
+            shutil.rmtree(model.parent)
+        return float(pd.concat(seconds[len(seconds) // 2 :] for seconds in steps).mean())
+
+
+def _pilot_steps(training: Training) -> int:
+    return max(MIN_PILOT_STEPS, round(PILOT_SHARE * training.min_steps))

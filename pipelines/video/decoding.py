@@ -123,7 +123,7 @@ class VideoReader:
         self._converter = Converter(self._video.pixel_aspect, partial(_grey_range, path))
         self.thin(target_fps)
         self._is_from_start, self._start_seconds, self._earliest = True, 0.0, 0.0
-        self.seconds, self.number = 0.0, -1
+        self.seconds, self.number, self._num_decoded = 0.0, -1, 0
         self._tap: tuple[Thinning, Callable[[DeferredFrame], None]] | None = None
 
     def __enter__(self) -> VideoReader:
@@ -209,7 +209,9 @@ class VideoReader:
             for number in range(replayed + 1):
                 due = number if self._thinning.keeps(index.seconds_of(number)) else due
             first = due - 1  # The deinterlacer needs the previous frame.
+        self._num_decoded = max(0, first)  # Frames that are skipped count as readable.
         for number, frame in progressive(self._video.frames(first)):
+            self._num_decoded += number >= first
             self.number, self.seconds = number, index.seconds_of(number)
             if self._tap and self._tap[0].keeps(self.seconds):
                 self._tap[1](DeferredFrame(number, frame, self._converter, self._path))
@@ -239,7 +241,7 @@ class VideoReader:
         num_frames = self.number + 1
         if num_frames == 0:
             raise UnreadableVideoError("unreadable", f"{self._path}: no frame could be decoded")
-        self._video.check_complete(num_frames)
+        self._video.check_complete(self._num_decoded)
         if num_kept < self._min_frames:
             raise UnreadableVideoError(
                 "one-frame",

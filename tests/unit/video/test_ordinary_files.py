@@ -123,6 +123,22 @@ def test_a_file_that_ends_early_is_truncated(tmp_path, name, is_probe):
     assert "of 60 frames" in caught.value.detail
 
 
+def test_a_file_with_a_hole_reports_the_frames_that_decode(tmp_path):
+    noise = np.random.default_rng(0).integers(0, 256, (60, 48, 64, 3), np.uint8)
+    path = write_film(tmp_path / "a.mp4", noise, "libx264", gop_size=5)
+    content = bytearray(path.read_bytes())
+    sixth = len(content) // 6
+    content[2 * sixth : 3 * sixth] = bytes(sixth)
+    path.write_bytes(content)
+    frames = []
+
+    with pytest.raises(UnreadableVideoError) as caught, VideoReader(path, None) as reader:
+        frames.extend(reader)
+
+    assert 0 < len(frames) < 55
+    assert f" {len(frames)} of 60 " in caught.value.detail
+
+
 def test_frames_are_kept_by_their_times(tmp_path):
     # A phone in low light: 30 frames a second, then 10.
     times = [*range(0, 3961, 33), *range(4060, 8000, 100)]

@@ -2,6 +2,7 @@
 
 import json
 from pathlib import Path
+from string import ascii_lowercase
 
 SIZES = {"hidden_size": 24, "num_hidden_layers": 1, "num_attention_heads": 2}
 MIT = {f"mit_{name}": value for name, value in SIZES.items()}
@@ -54,7 +55,11 @@ def write_encoder(folder: Path, kind: str = "vjepa2", side_px: int = 32) -> Path
             if name.endswith("bias"):
                 torch.nn.init.normal_(parameter)
     else:
-        text = {"intermediate_size": 32, "vocab_size": 99, **SIZES}
+        words = ["<|startoftext|>", *ascii_lowercase, *(f"{c}</w>" for c in ascii_lowercase)]
+        vocabulary = {word: index for index, word in enumerate([*words, "<|endoftext|>"])}
+        transformers.CLIPTokenizer(vocab=vocabulary, merges=[]).save_pretrained(folder)
+        text = {"intermediate_size": 32, "vocab_size": 99, "eos_token_id": len(words), **SIZES}
+        text["bos_token_id"] = 0
         vision = {"mit_intermediate_size": 48, **SIZES, **MIT, **PICTURE}
         model = transformers.XCLIPModel(
             transformers.XCLIPConfig(

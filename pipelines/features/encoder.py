@@ -128,6 +128,10 @@ class Encoder[Result: Embedding = Embedding](ABC):
             raise ConfigError("expected at least one video to embed, found none")
         return np.stack([result.embedding for result in results])
 
+    def embed_text(self, text: str) -> FloatArray:
+        """Return a text's unit vector (E,), for [X-CLIP's search](features.md#search-by-text)."""
+        raise ConfigError(f"expected X-CLIP to embed a text, found {self.description.name}")
+
     def timeline(self, video: str | Path, every: float, shown: float | None = None) -> list[Result]:
         """Return a result for each consecutive segment of a recording, from a sliding window.
 

@@ -11,9 +11,10 @@ from typing import Any
 import numpy as np
 import torch
 from numpy.typing import NDArray
-from torch.nn.functional import adaptive_avg_pool3d
+from torch.nn.functional import adaptive_avg_pool3d, normalize
 
 from pipelines.features.appearance import spread, thinned
+from pipelines.io.errors import ConfigError
 from pipelines.models.device import exclusive
 from pipelines.models.encoder_files import (
     IMAGE_ENCODERS,
@@ -21,6 +22,7 @@ from pipelines.models.encoder_files import (
     EncoderInput,
     pretrained_arguments,
     read_config,
+    tokenizer_path,
     transformer,
     unavailable,
 )
@@ -46,7 +48,8 @@ class FrozenEncoder:
         # input. With the published value, patches of another input size would get wrong positions.
         config = {"crop_size": size.side_px} if kind == "vjepa2" else {}
         with exclusive(device):
-            self._extract = _feature_extractor(load_encoder(name, **config).to(device))
+            self._model = load_encoder(name, **config).to(device)
+            self._extract = _feature_extractor(self._model)
         self._device = device
         # Threads decode in parallel, but encode one video at a time to limit memory.
         self._lock = threading.Lock()
@@ -74,6 +77,27 @@ class FrozenEncoder:
             time, height, width = map(min, GRID, features.shape[2:], strict=True)
             pooled = adaptive_avg_pool3d(features, (time, height, width))[0].flatten(1).T
             return pooled.half().cpu().numpy()
+
+    @torch.inference_mode()
+    def encode_text(self, tokens: list[int]) -> NDArray[np.float32]:
+        """Return X-CLIP's unit vector (D,), without the prompts that need a video's patches."""
+        with self._lock, exclusive(self._device):
+            output = self._model.get_text_features(torch.tensor([tokens], device=self._device))
+            return normalize(output.pooler_output)[0].cpu().numpy()
+
+
+def tokenise(name: str, text: str) -> list[int]:
+    # AutoTokenizer silently has an empty vocabulary if only the weights are cached.
+    from transformers import PreTrainedTokenizerFast
+
+    if not (isinstance(text, str) and text.strip() and "".join(text.split()).isprintable()):
+        raise ConfigError(f"expected a text of one or more words, found {text!r}")
+    tokens: list[int] = PreTrainedTokenizerFast(tokenizer_file=str(tokenizer_path(name))).encode(
+        text
+    )
+    if len(tokens) > (limit := read_config(name)["text_config"]["max_position_embeddings"]):
+        raise ConfigError(f"expected a text of at most {limit} tokens, found {len(tokens)}")
+    return tokens
 
 
 def _processor(name: str, kind: str, side_px: int) -> Any:  # noqa: ANN401 - any processor

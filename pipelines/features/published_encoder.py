@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from pipelines.features.appearance import join_statistics, pool_statistics
 from pipelines.features.encoder import Encoder
 from pipelines.features.encoder_description import Description
-from pipelines.features.frozen_encoder import FrozenEncoder
+from pipelines.features.frozen_encoder import FrozenEncoder, tokenise
 from pipelines.features.windows import FrameSource, Part
 from pipelines.io.arrays import FloatArray
 from pipelines.io.file_identity import digest_of
@@ -45,6 +45,12 @@ class PublishedEncoder(Encoder, FrameSource):
 
     def encode(self, path: Path) -> FloatArray:
         return _mean_vector(self._frozen.encode_file(path))
+
+    def embed_text(self, text: str) -> FloatArray:
+        if encoder_files.family(self.description.name) != "xclip":
+            return super().embed_text(text)
+        tokens = tokenise(self.description.name, text)  # before the weights are loaded
+        return self._frozen.encode_text(tokens)
 
     def encode_window(self, parts: Sequence[Part]) -> FloatArray:
         return _mean_vector(self._frozen.encode(parts[0].clip_frames))

@@ -90,11 +90,16 @@ def weights_digest(folder: Path) -> str:
     return ""
 
 
-def licence(encoder: str) -> str:
-    """Return the licence of an encoder's weights, or "" if it is unknown."""
+def family(encoder: str) -> str:
+    """Return an encoder's key in `LICENCES`, or "" if it has none. Nothing is downloaded."""
     is_local = Path(encoder).is_dir()
     kind = read_config(encoder)["model_type"] if is_local else encoder.lower()
-    return next((text for name, text in LICENCES.items() if name in kind), "")
+    return next((name for name in LICENCES if name in kind), "")
+
+
+def licence(encoder: str) -> str:
+    """Return the licence of an encoder's weights, or "" if it is unknown."""
+    return LICENCES.get(family(encoder), "")
 
 
 class Transformer(NamedTuple):
@@ -224,6 +229,11 @@ def read_config(encoder: str) -> dict[str, Any]:
 
 def read_processor(encoder: str) -> dict[str, Any]:
     return _read(encoder, *PROCESSORS)
+
+
+def tokenizer_path(encoder: str) -> Path:
+    _read(encoder, name := "tokenizer.json")  # Refuse a missing or damaged file.
+    return _path(encoder, name)
 
 
 def check_name(setting: str, encoder: str) -> None:

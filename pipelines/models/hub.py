@@ -6,12 +6,13 @@ from typing import Any
 
 from pipelines.io.user_cache import FALLBACK, is_writable
 
+XCLIP = "microsoft/xclip-base-patch32"
 # The commits of the models that the presets and docs name. Never change one: content hashes and
 # trained models store only the name.
 REVISIONS = {
     "facebook/dinov2-small": "ed25f3a31f01632728cabb09d1542f84ab7b0056",
     "facebook/vjepa2-vitl-fpc64-256": "b3c1679b7c34d3255ef3547f27c7b226aefab26f",
-    "microsoft/xclip-base-patch32": "a2e27a78a2b5d802e894b8a1ef14f3a8ce490963",
+    XCLIP: "a2e27a78a2b5d802e894b8a1ef14f3a8ce490963",
     "timm/mobilenetv3_large_100.ra_in1k": "96f46a1c52932f27492dff66c72378eb99b443a7",
     "timm/resnet50.tv_in1k": "78f3ecfdb38e06d9b8397f662e7ab8fee96026fa",
 }

@@ -96,7 +96,7 @@ def inspect_videos(
         raise ConfigError("expected videos or one table of features, found a table and more")
     with single_threaded:
         findings = inspect_collection(collection, by, num_clusters)
-        report.write_outputs(page, findings, by)
+        report.write_outputs(page, findings, by, is_table(paths[0]))
     return findings[[*COLUMNS]]
 
 

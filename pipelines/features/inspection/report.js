@@ -1,8 +1,9 @@
-// The map shows the preview of the point that is nearest to the pointer.
+// The map shows the preview of the point that is nearest to the pointer, until a click pins it.
 const map = document.querySelector("svg");
 const points = [...map.querySelectorAll("circle")];
 const previews = document.querySelectorAll("template");
 let selectedIndex = -1;
+let pinnedIndex = -1;
 
 function select(index) {
   if (index === selectedIndex || !points[index]) return;
@@ -20,8 +21,11 @@ function selectNearest({ clientX, clientY }) {
   select(distances.indexOf(Math.min(...distances)));
 }
 
-map.addEventListener("pointermove", selectNearest);
-map.addEventListener("pointerdown", selectNearest);
+map.addEventListener("pointermove", (event) => pinnedIndex < 0 && selectNearest(event));
+map.addEventListener("pointerdown", (event) => {
+  selectNearest(event);
+  pinnedIndex = selectedIndex === pinnedIndex ? -1 : selectedIndex;
+});
 map.addEventListener("keydown", ({ key }) => {
   select(selectedIndex + ({ ArrowLeft: -1, ArrowRight: 1 }[key] ?? 0));
 });

@@ -33,12 +33,13 @@ def check_outputs(page: Path) -> None:
     check_replaceable(page.with_suffix(".csv"), f"{','.join(COLUMNS)}\n".encode())
 
 
-def write_outputs(page: Path, findings: pd.DataFrame, by: str | None) -> None:
+def write_outputs(page: Path, findings: pd.DataFrame, by: str | None, is_table: bool) -> None:
     cells = findings[[*COLUMNS]].astype(str).where(findings.notna(), "")
     for column in ("video", "duplicate_of"):
         cells[column] = [path and path_cell(path) for path in cells[column]]
     rows = (dict(zip(COLUMNS, row, strict=True)) for row in cells.to_numpy())
-    contents = {page.with_suffix(".csv"): csv_bytes(COLUMNS, rows), page: _render(findings, by)}
+    html = _render(findings, by, is_table)
+    contents = {page.with_suffix(".csv"): csv_bytes(COLUMNS, rows), page: html}
     check_outputs(page)  # Hours may have passed since the first check.
     write_files(contents)
 
@@ -56,6 +57,11 @@ def summarise(findings: pd.DataFrame) -> str:
 def _fault_kinds(findings: pd.DataFrame) -> pd.Series[str]:
     """Return the remarks without their details, for the videos that have one."""
     return findings["remark"][findings["remark"] != ""].str.replace(r"(?s):.*", "", regex=True)
+
+
+def _without_path(remark: str, path: str) -> str:
+    """Shorten a remark for a caption, which already names the file."""
+    return remark.replace(f": {path}:", ":").replace(path, "the file")
 
 
 class _Previews:
@@ -81,13 +87,14 @@ class _Previews:
         ]
 
 
-def _render(findings: pd.DataFrame, by: str | None) -> bytes:
+def _render(findings: pd.DataFrame, by: str | None, is_table: bool) -> bytes:
     previews, folders = _Previews(), findings["video"].map(posixpath.dirname).replace("", ".")
     names = findings["video"].map(SharedPaths(findings["video"]).name)
     videos = findings.assign(
         name=names,
         folder=folders.map(SharedPaths(folders).name),
-        remark=[*map(str.replace, findings["remark"], findings["video"], names, strict=True)],
+        remark=[*map(_without_path, findings["remark"], findings["video"], strict=True)],
+        is_still=findings["remark"].isin(STILL_REMARKS),
         is_copy=findings["duplicate_of"] != "",
         group_size=findings.groupby("original")["video"].transform("size"),
     )
@@ -95,17 +102,18 @@ def _render(findings: pd.DataFrame, by: str | None) -> bytes:
     copies = videos[videos["group_size"] > 1]
     copies = copies.sort_values(["group_size", "is_copy"], ascending=[False, True])
     groups = [*copies.groupby("original", sort=False)]
-    clusters = [*distinct.sort_values("distance").groupby("cluster")]
-    moving = distinct[~distinct["remark"].isin(STILL_REMARKS)]  # The others are shown as faults.
+    clusters = [*distinct.sort_values(["is_still", "distance"]).groupby("cluster")]
+    moving = distinct[~distinct["is_still"]]  # The others are shown as faults.
     landmarks = distinct[distinct["is_landmark"].astype(bool)]
     content = {
         "title": TITLE,
         "summary": summarise(findings),
         "by": by,
+        "is_table": is_table,
         "shape": f"{PREVIEW_SIZE[1]} / {PREVIEW_SIZE[0]}",
         "totals": {"groups": len(groups), "clusters": len(clusters), "points": len(distinct)},
         "outliers": previews.figures(moving.nlargest(NUM_OUTLIERS, "outlier_score")),
-        "median_score": distinct["outlier_score"].median(),
+        "median_score": moving["outlier_score"].median(),
         "faults": previews.sections(videos.groupby(_fault_kinds(videos)), NUM_FAULTS),
         "clusters": previews.sections(clusters[:NUM_CLUSTERS], NUM_MEMBERS),
         "groups": previews.sections(groups[:NUM_GROUPS], NUM_MEMBERS),

@@ -36,7 +36,7 @@ MAX_RECORDINGS = 40
 MAX_PREVIEWS = 18
 MAX_PLOTS = 4
 
-RESULTS_VERSION = 5
+RESULTS_VERSION = 6
 
 
 class BuildNewRecordingsPage(SearchedRecordings, kw_only=True):

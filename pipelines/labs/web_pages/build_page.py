@@ -47,7 +47,7 @@ WARNING = "WARNING: "
 # Maximum number of clips used for nearest neighbours and clustering.
 MAX_EMBEDDED = 5000
 
-RESULTS_VERSION = 2
+RESULTS_VERSION = 3
 
 
 class BuildPage(Arguments):

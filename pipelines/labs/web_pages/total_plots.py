@@ -1,7 +1,7 @@
 """The axes of plots with a point for each animal, and Bland-Altman plots of totals."""
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 
 import numpy as np
@@ -14,6 +14,7 @@ from pipelines.labs.web_pages.svg import GREY, INK, LINE_PX, WIDTH_PX, Figure, c
 
 ROW_PX, COLUMN_PX = 220, WIDTH_PX // len(MEASURES)
 AXES_WIDTH_PX, AXES_HEIGHT_PX = COLUMN_PX - 85, ROW_PX - 85
+OVERHANG_PX = 30  # Titles may be this much wider than their axes.
 UNITS = {"total": "s", "events": "bouts", "mean_duration": "s"}
 tick_text = partial(np.format_float_positional, precision=10, trim="-")
 
@@ -25,11 +26,8 @@ class Axes:
         self._figure, self._width_px = figure, width_px
         self._left, self._bottom = left + 65, top + 42 + AXES_HEIGHT_PX
         self._x_range = self._y_range = 0.0, 1.0
-        first, *rest = wrap(title, width_px + 30)
-        lines = [first, " ".join(rest)] if rest else [first]
-        for index, line in enumerate(reversed(lines)):
-            y = self._y(1) - 12 - index * LINE_PX
-            figure.text(self._x(0.5), y, line, room_px=width_px + 30)
+        lines = wrap(title, width_px + OVERHANG_PX)
+        figure.paragraph(self._x(0.5), self._y(1) - 12 - (len(lines) - 1) * LINE_PX, lines)
         figure.line(self._left, self._bottom, self._x(1), self._bottom)
         figure.line(self._left, self._bottom, self._left, self._y(1))
 
@@ -59,7 +57,9 @@ class Axes:
             self._figure.line(x, self._bottom, x, self._bottom + 4)
             self._figure.paragraph(x, self._bottom + 18, lines)
         y = self._bottom + 22 + LINE_PX * max(map(len, labels))
-        self._figure.text(self._left + self._width_px / 2, y, name, room_px=self._width_px + 30)
+        self._figure.text(
+            self._left + self._width_px / 2, y, name, room_px=self._width_px + OVERHANG_PX
+        )
 
     def set_y(self, name: str, values: Sequence[float], is_count: bool = False) -> None:
         middle, ticks = self._bottom - AXES_HEIGHT_PX / 2, choose_ticks(values)
@@ -101,13 +101,20 @@ class Axes:
         )
 
 
+def headroom_px(titles: Iterable[str], width_px: float = AXES_WIDTH_PX) -> float:
+    """Return the height that titles need above `Axes`, which have room for two lines."""
+    num_lines = max((len(wrap(title, width_px + OVERHANG_PX)) for title in titles), default=0)
+    return LINE_PX * max(0, num_lines - 2)
+
+
 def plot_agreement(
     totals: Sequence[PairedTotal], rows: Sequence[TotalAgreement], difference: str
 ) -> str:
     """Return Bland-Altman plots as SVG. `difference` names the vertical axis."""
     colours = assign_colours(row.label for row in rows)
     labels = [*dict.fromkeys(row.label for row in rows)]
-    figure = Figure(ROW_PX * len(labels))
+    headroom = headroom_px(row.name for row in rows)
+    figure = Figure((row_px := headroom + ROW_PX) * len(labels))
     names = shorten_names(total.video for total in totals)
     difference = difference.replace("minus", "\N{MINUS SIGN}")
     for row in rows:
@@ -118,8 +125,8 @@ def plot_agreement(
         differences = [total.second - total.first for total in points]
         limits = [*filter(math.isfinite, (row.limit_low, row.limit_high))]
         ticks, unit = choose_ticks(means), UNITS[row.measure]
-        left, top = COLUMN_PX * [*MEASURES].index(row.measure), ROW_PX * labels.index(row.label)
-        axes = Axes(figure, left, top, row.name)
+        left, top = COLUMN_PX * [*MEASURES].index(row.measure), row_px * labels.index(row.label)
+        axes = Axes(figure, left, top + headroom, row.name)
         axes.set_x(f"mean of both ({unit})", {tick: tick_text(tick) for tick in ticks})
         axes.set_y(f"{difference} ({unit})", [0, *differences, *limits])
         axes.draw_level(0, ticks[0], ticks[-1], GREY, "1 3")

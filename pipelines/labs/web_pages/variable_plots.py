@@ -17,7 +17,7 @@ from pipelines.labs.observations.budget_table import StudyBudget
 from pipelines.labs.observations.time_budget import Budget, time_budget
 from pipelines.labs.observations.totals import MEASURES
 from pipelines.labs.web_pages.svg import LINE_PX, WIDTH_PX, Figure, text_width_px, wrap
-from pipelines.labs.web_pages.total_plots import AXES_WIDTH_PX, COLUMN_PX, ROW_PX, Axes
+from pipelines.labs.web_pages.total_plots import AXES_WIDTH_PX, COLUMN_PX, ROW_PX, Axes, headroom_px
 
 MAX_LEVELS = 12  # Without --by, only variables with at most this many levels are plotted.
 # Bouts are plotted as a rate if the longest observed time exceeds the shortest by this factor.
@@ -144,12 +144,13 @@ def _draw(panels: Sequence[Panel], variable: str) -> str:
     num_columns = len(MEASURES) if needed_px <= 0.9 * AXES_WIDTH_PX else 1
     width_px = WIDTH_PX / num_columns - (COLUMN_PX - AXES_WIDTH_PX)
     lines = {level: wrap(level, width_px / len(levels)) for level in levels}
-    row_px = ROW_PX + LINE_PX * max(map(len, lines.values())) + 8
+    headroom = headroom_px((panel.title for panel in panels), width_px)
+    row_px = headroom + ROW_PX + LINE_PX * max(map(len, lines.values())) + 8
     bottom = row_px * len(panels) / num_columns
     figure = Figure(bottom + 2 * LINE_PX)
     for index, panel in enumerate(panels):
         row, column = divmod(index, num_columns)
-        axes = Axes(figure, column * COLUMN_PX, row * row_px, panel.title, width_px)
+        axes = Axes(figure, column * COLUMN_PX, row * row_px + headroom, panel.title, width_px)
         labels = [[*lines[level], strip.describe_size()] for level, strip in panel.strips.items()]
         axes.set_levels(variable, labels)
         _draw_strips(axes, panel)

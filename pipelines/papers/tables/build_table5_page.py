@@ -36,7 +36,7 @@ from pipelines.video.film_strip import encode_strip, film_strip, spread
 NUM_CLUSTERS = 4
 NUM_MEMBERS = 5
 
-RESULTS_VERSION = 4
+RESULTS_VERSION = 5
 
 
 class Clustering(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

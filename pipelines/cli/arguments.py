@@ -151,13 +151,13 @@ def add_backbone_option(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def add_model(parser: argparse.ArgumentParser, more: str = "") -> None:
+def add_model(parser: argparse.ArgumentParser, more: str = "", is_required: bool = True) -> None:
     text = "model folder, or model.pt of a trained run"
     if parser.get_default("only_embeds"):
         text += "; also a pretrained network, an encoder such as facebook/dinov2-small, or builtin"
     metavar = "MODEL"
     if parser.get_default("has_default_model"):
         metavar, text = "[MODEL]", f"{text} (the default)"
-    parser.add_argument("model", metavar=metavar, help=text + more)
+    parser.add_argument("model", metavar=metavar, help=text + more).required = is_required
     parser.add_argument("--device", choices=["cpu", "cuda"], help="default: a GPU if available")
     add_backbone_option(parser)

@@ -11,6 +11,7 @@ motion compare first.boris second.boris                   inter-observer agreeme
 motion embed videos/ -o features.parquet                  features of motion and appearance
 motion embed videos/ --every 0.2s -o features/            one array for each recording
 motion search query.mp4 --in features.parquet             the most similar videos
+motion search --text "a kick" --in xclip.parquet          the videos that a text describes
 motion inspect videos/ -o report.html                     copies, faults, outliers and clusters
 motion label clips/ --unlabelled others/                  label clips in the browser
 motion label events.csv                                   review detections in the browser
@@ -173,10 +174,15 @@ def build_parser() -> argparse.ArgumentParser:
 
     search = commands.add_parser("search", help="find the videos most similar to a query")
     search.set_defaults(command=_search, only_embeds=True, has_default_model=True)
-    add_model(search)
+    add_model(search, is_required=False)
     add_half(search)
     add_machine_options(search)
     _add_paths(search, "QUERY")
+    search.add_argument(
+        "--text",
+        action="append",
+        help="a description instead of QUERY; may be repeated. MODEL is then the tables' X-CLIP",
+    )
     search.add_argument(
         "--in",
         dest="index",
@@ -256,7 +262,9 @@ def _add_videos(parser: argparse.ArgumentParser) -> None:
 
 def main(args: argparse.Namespace) -> None:
     # Check the paths first: importing PyTorch takes seconds.
-    if "has_default_model" in args:
+    if "text" in args and (args.text or not args.model):
+        args.model, args.videos = _text_model(args), []
+    elif "has_default_model" in args:
         args.model, args.videos = split_model([args.model, *(args.videos or ())])
     if "model" in args:
         _check_order(args)
@@ -271,7 +279,7 @@ def main(args: argparse.Namespace) -> None:
         # Each video gets one thread; further OpenBLAS threads would only busy-wait.
         os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     apply_machine_options(args)
-    if "videos" in args:
+    if getattr(args, "videos", None):
         from pipelines.video.video_paths import listed_paths
 
         args.given_paths = listed_paths(args.videos)
@@ -369,7 +377,20 @@ def _embed(args: argparse.Namespace) -> None:
     print_line(summary)
 
 
+def _text_model(args: argparse.Namespace) -> str:
+    from pipelines.features.search import check_text_model
+    from pipelines.features.table_store import open_tables
+
+    if not args.text or args.videos or (args.model and Path(args.model).is_file()):
+        raise ConfigError("expected either videos as QUERY, or --text")
+    tables = [table for path in args.index for table in open_tables(path)]
+    for table in tables:
+        check_text_model(table, args.model or table.description.name)
+    return args.model or tables[0].description.name
+
+
 def _search(args: argparse.Namespace) -> None:
+    from pipelines.features.encoder import Embedding
     from pipelines.features.search import (
         hit_table,
         is_hit_table,
@@ -390,14 +411,17 @@ def _search(args: argparse.Namespace) -> None:
         encoder.description.check_half(args.by)
     for table in tables:
         table.check_encoder(encoder.description)
-    rankings = search(_results(encoder, args.videos), tables, args.num, args.by)
+    texts = [Embedding(text, encoder.embed_text(text)) for text in args.text or ()]
+    results = search(
+        texts or _results(encoder, args.videos), tables, args.num, args.by, bool(texts)
+    )
     if wants_table:
         from pipelines.labs.inference.predict_videos import write_class_table
 
-        write_class_table(args.out, hit_table(rankings))
+        write_class_table(args.out, hit_table(results.rankings))
     else:
-        write_bytes(args.out, search_page(rankings).encode())
-    for query, hits in rankings:
+        write_bytes(args.out, search_page(results).encode())
+    for query, hits in results.rankings:
         print_line(query.caption)
         for hit in hits:
             print_line(f"  {hit.similarity:.3f}  {hit.caption}")

@@ -13,14 +13,17 @@ import numpy as np
 import pandas as pd
 
 from pipelines.features.encoder import Embedding
+from pipelines.features.encoder_names import is_published_encoder
 from pipelines.features.reports.clips import encoded, rendered
 from pipelines.features.reports.short_paths import SharedPaths
 from pipelines.features.table_store import Batch, FeatureTable, as_text, vectors_of
 from pipelines.io.arrays import FloatArray
 from pipelines.io.csv_rows import beginning_of, has_columns
-from pipelines.io.errors import listed
+from pipelines.io.errors import ConfigError, listed
 from pipelines.io.parquet import read_columns
 from pipelines.io.written_files import has_signature
+from pipelines.models.encoder_files import family
+from pipelines.models.hub import XCLIP
 from pipelines.video.film_strip import film_strip
 from pipelines.video.video_paths import locator
 from pipelines.video.video_versions import Version, is_replaced
@@ -35,7 +38,7 @@ log = logging.getLogger(__name__)
 class Match(NamedTuple):
     """A query, or a retrieved video or segment with its cosine similarity to the query."""
 
-    video: str
+    video: str  # A path, or the words of a query by text.
     start: float | None
     end: float | None
     predicted: str = ""  # A classifier's class.
@@ -54,13 +57,25 @@ class Ranking(NamedTuple):
     hits: list[Match]  # The most similar first.
 
 
+class Results(NamedTuple):
+    rankings: Sequence[Ranking]
+    by: str | None = None
+    are_texts: bool = False
+    notes: Sequence[str] = ()  # Warnings, which the report repeats.
+    left_out: Sequence[str] = ()  # Paths that only the notes have.
+
+
 def search(
-    queries: Sequence[Embedding], tables: Sequence[FeatureTable], num: int, by: str | None = None
-) -> list[Ranking]:
+    queries: Sequence[Embedding],
+    tables: Sequence[FeatureTable],
+    num: int,
+    by: str | None = None,
+    are_texts: bool = False,
+) -> Results:
     """Return the `num` most similar rows for each query, reading the tables batch by batch.
 
     The query's own file is left out, and so are videos that have changed since they were embedded.
-    With `by`, only that half of the vectors counts.
+    With `by`, only that half of the vectors counts. With `are_texts`, the queries are no files.
     """
     rankings = [
         Ranking(Match(query.video, None, None, query.class_cells().get("predicted", "")), [])
@@ -68,34 +83,50 @@ def search(
     ]
     half_of = partial(tables[0].description.half_of, half=by)
     query_vectors = half_of(np.stack([query.embedding for query in queries]))
-    collector = _HitCollector(num)
+    collector = _HitCollector(num, are_texts)
     for table in tables:
         for batch in table.batches():
             cells = batch.drop_columns("embedding")
             similarities = query_vectors @ half_of(vectors_of(batch, table.path)).T
             for ranking, scores in zip(rankings, similarities, strict=True):
                 collector.add(ranking, table, cells, scores)
+    notes = []
     for ranking in compress(rankings, ~query_vectors.any(axis=1)):
         ranking.hits.clear()
-        log.warning("%s has no hits by motion, since nothing moves in it", ranking.query.video)
+        notes.append(f"{ranking.query.video} has no hits by motion, since nothing moves in it")
     if replaced := [path for path, is_changed in collector.paths.values() if is_changed]:
         names = listed(replaced, 5)
-        log.warning(f"left out videos that have changed: {names}. Run motion embed again")
-    return rankings
+        notes.append(f"Left out videos that have changed: {names}. Run motion embed again")
+    for note in notes:
+        log.warning("%s", note)
+    return Results(rankings, by, are_texts, notes, replaced)
+
+
+def check_text_model(table: FeatureTable, model: str) -> None:
+    """Refuse a model that can't embed a text, and name the command that makes a fitting table."""
+    if is_published_encoder(model) and family(model) == "xclip":
+        return
+    every = table.request_values().get("every_seconds")
+    segments = f" --every {every:g}s" if every else ""
+    raise ConfigError(
+        f"{table.path}: expected X-CLIP for --text, found {model or 'another model'}. Run "
+        f"`motion embed {XCLIP} VIDEOS{segments} -o xclip.parquet`, and search that table. If "
+        "X-CLIP's folder has moved, give it as MODEL"
+    )
 
 
 class _HitCollector:
     """Keeps the best `num` rows. Only the videos of rows that get that far are checked."""
 
-    def __init__(self, num: int) -> None:
-        self._num, self._locate = num, locator()
+    def __init__(self, num: int, are_texts: bool) -> None:
+        self._num, self._are_texts, self._locate = num, are_texts, locator()
         # By table and stored path: the path from here, and whether the video has changed.
         self.paths: dict[tuple[Path, str], tuple[str, bool]] = {}
         self._added: set[object] = set()  # Several tables may have the same row.
 
     def add(self, ranking: Ranking, table: FeatureTable, cells: Batch, scores: FloatArray) -> None:
         query, hits = ranking
-        query_location = self._locate(as_text(query.video))
+        query_location = None if self._are_texts else self._locate(as_text(query.video))
         for index in np.argsort(-scores, kind="stable").tolist():
             if len(hits) == self._num and scores[index] <= hits[-1].similarity:
                 return
@@ -105,7 +136,7 @@ class _HitCollector:
                 path = table.path_of(row["video"], version)
                 self.paths[source] = path, is_replaced(path, version)
             video, is_changed = self.paths[source]
-            key = query_location, self._locate(video), row["start"], row["end"]
+            key = id(ranking), self._locate(video), row["start"], row["end"]
             if not is_changed and key[1] != query_location and key not in self._added:
                 self._added.add(key)
                 hit = Match(video, *key[2:], row.get("predicted", ""), float(scores[index]))
@@ -135,18 +166,27 @@ def is_search_page(path: Path) -> bool:
     return has_signature(path, f"<title>{TITLE}</title>".encode())
 
 
-def search_page(rankings: Sequence[Ranking]) -> str:
+def search_page(results: Results) -> str:
     """Render a self-contained report with animated previews of each query and its neighbours."""
     preview = cache(film_strip)  # Queries share neighbours.
-    paths = SharedPaths(match.video for query, hits in rankings for match in (query, *hits))
+    videos = [match.video for query, hits in results.rankings for match in (query, *hits)]
+    paths = SharedPaths([*videos, *results.left_out])
 
-    def figure(video: Match, heading: str) -> tuple[str, str, str]:
+    def figure(video: Match, heading: str) -> tuple[str | None, str, str]:
+        if results.are_texts and heading == "query":
+            return None, heading, video.video
         strip = preview(Path(video.video), PREVIEW_SIZE, video.start or 0.0, video.end or math.inf)
         return encoded(strip), heading, video._replace(video=paths.name(video.video)).caption
 
     rows = [
         [figure(query, "query"), *(figure(hit, f"{hit.similarity:.3f}") for hit in hits)]
-        for query, hits in rankings
+        for query, hits in results.rankings
     ]
-    content = {"title": TITLE, "rows": rows, "shape": f"{PREVIEW_SIZE[1]} / {PREVIEW_SIZE[0]}"}
+    content = {
+        "title": TITLE,
+        "rows": rows,
+        "by": results.by,
+        "notes": [as_text(paths.rewrite(note)) for note in results.notes],
+        "shape": f"{PREVIEW_SIZE[1]} / {PREVIEW_SIZE[0]}",
+    }
     return rendered(Path(__file__).with_suffix(".html"), content)

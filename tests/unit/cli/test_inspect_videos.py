@@ -1,5 +1,6 @@
 """`motion inspect`, with the small encoder of `tests.hub`."""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -81,14 +82,46 @@ def test_a_small_or_dark_subject_is_neither_motionless_nor_black(background, sub
     assert table["remark"].item() in ("", "nearly still")
 
 
-def test_a_fault_is_not_shown_again_as_an_outlier():
-    write(Path("videos/black.avi"), [np.zeros((72, 96, 3), "u1")] * 20)
+def section(name):
+    return Path("inspect.html").read_text("utf-8").split(f'<h2 id="{name}">')[1].split("<h2")[0]
 
-    inspect_videos("videos")
 
-    section = Path("inspect.html").read_text("utf-8").split('<h2 id="outliers">')[1].split("<h2")[0]
-    assert "0.avi" in section
-    assert "black.avi" not in section
+def test_a_fault_is_named_once_and_is_neither_an_outlier_nor_typical():
+    for level in range(3):
+        write(Path(f"videos/black{level}.avi"), [np.full((72, 96, 3), 5 * level, "u1")] * 20)
+    Path("videos/broken.mp4").write_bytes(b"no video")
+
+    table = inspected("videos", num_clusters=1)
+
+    assert section("faults").count("broken.mp4") == 1
+    assert "0.avi" in section("outliers")
+    assert "black" not in re.sub('src=".*?"', "", section("outliers"))
+    assert f"is {table['outlier_score'][table['remark'] == ''].median():.2f}" in section("outliers")
+    assert section("clusters").index("videos/black") > section("clusters").index("videos/3.avi")
+
+
+def test_a_table_makes_no_claim_about_unreadable_files_and_a_cut_list_says_so(monkeypatch):
+    monkeypatch.setattr(report, "NUM_MEMBERS", 2)
+    for number in range(3):
+        shutil.copy("videos/0.avi", f"videos/copy{number}.avi")
+    Path("videos/broken.mp4").write_bytes(b"no video")
+    run("embed videos -o all.parquet")
+
+    inspect_videos("all.parquet")
+
+    assert "unreadable" not in section("faults")
+    assert "1 of 3 are shown" in section("copies")
+
+
+def test_the_search_report_names_its_half_and_a_frozen_query():
+    write(Path("black.avi"), [np.zeros((72, 96, 3), "u1")] * 20)
+    run("embed videos/0.avi -o all.parquet")
+
+    run("search black.avi --in all.parquet --by motion")
+
+    page = Path("search.html").read_text("utf-8")
+    assert re.search("<h1>[^<]*motion", page)
+    assert re.search('class="note">[^<]*black.avi', page)
 
 
 def test_a_second_run_embeds_only_what_is_new_and_lists_only_what_is_given(monkeypatch):
@@ -192,6 +225,11 @@ def test_the_map_plays_each_video_at_360_px_and_names_stay_text():
             point.hover()
             names.add(page.locator("#selected small").first.inner_text())
         assert names == {*table["video"]}
+        first, second = page.locator("circle").all()[:2]
+        for kept in (first, second):  # The second click releases the point.
+            first.click()
+            second.hover()
+            assert kept.get_attribute("class") == "selected"
         assert page.locator("#selected img").evaluate("image => image.getAnimations().length")
         fills = "points => new Set(points.map(point => getComputedStyle(point).fill)).size"
         assert page.locator("circle").evaluate_all(fills) == 1

@@ -206,6 +206,7 @@ def test_replaced_videos_are_not_searched_but_touched_and_missing_ones_are(motio
     _, *hits, _ = motion("search", videos / "0.avi", "--in", "all.parquet")
 
     assert sorted(hit.split()[1] for hit in hits) == [f"clips/{n}.avi" for n in (1, 2, 3)]
+    assert "clips/0.avi" in Path("search.html").read_text("utf-8").split('class="note"')[1]
 
 
 def test_embeddings_of_a_newer_format_are_not_overwritten(motion, videos):

@@ -276,7 +276,9 @@ def test_the_table_and_the_journal_of_0_16_are_reused():
     row = {"video": b, "predicted": "", "embedding": b64encode(vectors_of(b)).decode()}
     lines = {"model": "1", "every": None, "shown": None}, [size_and_time(b), row]
     Path(f"{TABLE}.unfinished").write_text("".join(f"{json.dumps(line)}\n" for line in lines))
-    ((_, hits),) = search([Embedding("query", vectors_of(a)[0])], [FeatureTable(Path(TABLE))], 5)
+    ((_, hits),) = search(
+        [Embedding("query", vectors_of(a)[0])], [FeatureTable(Path(TABLE))], 5
+    ).rankings
 
     assert [hit.video for hit in hits] == [a]
     assert embed("monday tuesday", TABLE) == [("tuesday/c.avi", 0)]
@@ -305,7 +307,7 @@ def test_search_equals_a_ranking_of_all_rows(monkeypatch):
     rows["similarity"] = np.stack(rows["embedding"]) @ query
 
     tables = [FeatureTable(Path(name)) for name in ("1.parquet", "2.parquet")]
-    ((_, hits),) = search([Embedding("query", query)], tables, 9)
+    ((_, hits),) = search([Embedding("query", query)], tables, 9).rankings
 
     best = rows.nlargest(9, "similarity")[["video", "start"]].to_numpy().tolist()
     assert [[hit.video, hit.start] for hit in hits] == best

@@ -3,6 +3,7 @@
 import os
 import re
 from contextlib import chdir
+from itertools import pairwise
 from pathlib import Path
 
 import numpy as np
@@ -12,7 +13,7 @@ import pytest
 from pipelines import agreement, time_budget
 from pipelines.features.evaluation.intervals import Interval
 from pipelines.features.reports.clips import rendered
-from pipelines.features.search import Match, Ranking, search_page
+from pipelines.features.search import Match, Ranking, Results, search_page
 from pipelines.io.parquet import write_table
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.events import tested_recordings
@@ -42,6 +43,7 @@ BEHAVIOURS = [
     "WARM_UP_SWIMMING_MOVEMENT_DOWN",
     "后腿站立并嗅探" * 4,
 ]
+LONG_CLASS = "rearing_against_the_wall_of_the_arena " * 2 + "and_sniffing_the_lid"
 RECORDINGS = ["m1.avi", "m2.avi", "m10.avi"]
 SECONDS = 3 * 3600
 NUM_ERRORS = 31
@@ -84,7 +86,9 @@ def write_clip_reports():
 def write_search_report(folder):
     query, *hits = (Match(str(folder / name), 9000, 9004, BEHAVIOURS[0]) for name in RECORDINGS)
     with chdir(Path(__file__).parent):  # The videos are outside the working folder.
-        (folder / "search.html").write_text(search_page([Ranking(query, hits)]), "utf-8")
+        changed = str(folder / "changed.avi")
+        results = Results([Ranking(query, hits * 20)], notes=[changed], left_out=[changed])
+        (folder / "search.html").write_text(search_page(results), "utf-8")
 
 
 def write_recording_reports():
@@ -106,6 +110,10 @@ def write_recording_reports():
     )
     variables = pd.DataFrame({"video": RECORDINGS, "treatment": BEHAVIOURS})
     time_budget(first, "budget.csv", variables=variables, by="treatment")
+    # The durations are equal except for rounding.
+    bouts = {"start": [0.1, 1.2, 2.3], "end": [0.4, 1.5, 2.6], "label": LONG_CLASS}
+    bouts = pd.concat(pd.DataFrame(bouts).assign(video=name) for name in RECORDINGS)
+    time_budget(bouts, "long.csv", variables=variables.assign(treatment=[*"aab"]), by="treatment")
     time_budget(first, "ethogram.svg")
     agreement(first, second, "agreement.html")
 
@@ -176,9 +184,44 @@ def open_report(folder):
 WITH_PREVIEWS = ["clips", "next", "search", "find", "recordings", "table5"]
 
 
-@pytest.mark.parametrize("name", [*WITH_PREVIEWS, "budget", "agreement", "table"])
+@pytest.mark.parametrize("name", [*WITH_PREVIEWS, "budget", "long", "agreement", "table"])
 def test_no_text_is_clipped_or_overlaps(open_report, name):
     assert layout_faults(open_report(name)) == []
+
+
+def test_table5_has_an_axis_and_names_its_gains_in_narrow_windows(open_report):
+    page = open_report("table5")
+
+    for width in (650, 360):
+        assert layout_faults(page, [width]) == []
+        ticks = [tick.bounding_box() for tick in page.locator(".axis span").all()]
+        assert len({(tick["y"], tick["height"]) for tick in ticks}) == 1
+        assert all(left["x"] + left["width"] + 5 < right["x"] for left, right in pairwise(ticks))
+    heading = "cell => getComputedStyle(cell, '::before').content"
+    assert "gain" in page.locator("td.gain").first.evaluate(heading)
+
+
+def test_a_scrolled_budget_keeps_its_names_and_equal_durations_have_no_spread(open_report):
+    page = open_report("long")
+    layout_faults(page, [360])
+    table = page.locator(".scroll:has(table)").first
+    before = table.locator("tbody th").bounding_box()
+
+    assert table.evaluate("box => { box.scrollLeft = 999; return box.scrollLeft; }") > 100
+
+    assert table.locator("tbody th").bounding_box() == before
+    assert float(table.locator("tbody td").nth(4).inner_text()) == 0
+
+
+def test_pausing_the_previews_does_not_scroll(open_report):
+    page = open_report("search")
+    page.evaluate("scrollTo(0, 500)")
+    label = page.locator(".pause").bounding_box()
+
+    page.mouse.click(label["x"] + label["width"] - 5, label["y"] + 5)
+
+    assert page.get_by_label("Pause previews").is_checked()
+    assert page.evaluate("scrollY") == 500
 
 
 def test_the_saved_ethogram_has_room_for_each_name(open_report, folder):

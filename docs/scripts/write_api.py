@@ -18,7 +18,7 @@ MARKER = "<!-- python -m docs.scripts.write_api writes the rest of this page. --
 NAMES = (
     *("train", "load_model", "evaluate", "find_events", "time_budget", "agreement"),
     *("inspect_videos", "paired_gains", "load_backbone", "Encoder"),
-    *("Encoder.embed", "Encoder.timeline", "Encoder.results", "Embedding"),
+    *("Encoder.embed", "Encoder.embed_text", "Encoder.timeline", "Encoder.results", "Embedding"),
     *("Model", "Model.classes", "Model.predict", "Model.network", "Model.transform"),
     *("Prediction", "Evaluation", "ProbeEvaluation"),
     *("load_artifact", "Artifact", "Artifact.read", "Artifact.frame_ranges"),

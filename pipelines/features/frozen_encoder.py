@@ -86,7 +86,7 @@ class FrozenEncoder:
             return normalize(output.pooler_output)[0].cpu().numpy()
 
 
-def tokenise(name: str, text: str) -> list[int]:
+def tokenise(name: str, text: object) -> list[int]:
     # AutoTokenizer silently has an empty vocabulary if only the weights are cached.
     from transformers import PreTrainedTokenizerFast
 

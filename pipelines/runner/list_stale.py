@@ -25,7 +25,7 @@ CHANGES = re.compile(r"^Finished work will be recomputed, (because .*(?:\n  .*)*
 
 def main(args: argparse.Namespace) -> None:
     triggers = ["--rerun-triggers", "mtime", "params", "input", "software-env"]
-    arguments = command([*args.targets, "--dry-run", "--nocolor", *triggers])
+    arguments = command([*args.targets, "-np", "--nocolor", *triggers])
     answer = subprocess.run(
         arguments, env=environment(), capture_output=True, encoding="utf-8", check=False
     )

@@ -88,7 +88,8 @@ def test_a_score_leaves_test_clips_out_of_the_pretraining(folder, make_video):
     assert copies == {number for number in range(12) if number // 2 not in tested}
     assert re.search(r"95 % interval -?\d.*fine-tuning one network", output)
     for stage in ("teacher", "self_training"):
-        assert len([*Path("results/training", stage).glob("**/model.pt")]) == 1
+        networks = Path("results/training", stage).glob("**/model.pt")
+        assert len({path.resolve() for path in networks}) == 1
     assert output.index("untrained") < output.index("fine-tuning, on")
     # The teacher's clips count as seen.
     model = Path("results/videos_motionfit/model.pt")

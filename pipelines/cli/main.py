@@ -69,6 +69,7 @@ from pipelines.io.errors import (
     ConfigError,
     PipelineError,
     as_command,
+    listed,
     plural,
     warn_of_skipped,
     warn_of_unused,
@@ -378,15 +379,20 @@ def _embed(args: argparse.Namespace) -> None:
 
 
 def _text_model(args: argparse.Namespace) -> str:
-    from pipelines.features.search import check_text_model
+    from pipelines.features.search import check_text_model, is_text_model
     from pipelines.features.table_store import open_tables
 
-    if not args.text or args.videos or (args.model and Path(args.model).is_file()):
-        raise ConfigError("expected either videos as QUERY, or --text")
+    if not args.text or args.videos or (args.model and not is_text_model(args.model)):
+        raise ConfigError(
+            "expected either videos as QUERY, or --text with its words in quotes. With --text, "
+            "MODEL may only be X-CLIP"
+        )
+    if args.model:
+        return str(args.model)  # It is compared with the tables by its weights.
     tables = [table for path in args.index for table in open_tables(path)]
     for table in tables:
-        check_text_model(table, args.model or table.description.name)
-    return args.model or tables[0].description.name
+        check_text_model(table)
+    return tables[0].description.name
 
 
 def _search(args: argparse.Namespace) -> None:
@@ -415,6 +421,11 @@ def _search(args: argparse.Namespace) -> None:
     results = search(
         texts or _results(encoder, args.videos), tables, args.num, args.by, bool(texts)
     )
+    if skipped := sorted({*args.videos} - {query.video for query, _ in results.rankings}):
+        note = f"Skipped queries that can't be read: {listed(skipped, 5)}"
+        results = results._replace(
+            notes=[note, *results.notes], left_out=[*skipped, *results.left_out]
+        )
     if wants_table:
         from pipelines.labs.inference.predict_videos import write_class_table
 

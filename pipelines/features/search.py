@@ -102,16 +102,21 @@ def search(
     return Results(rankings, by, are_texts, notes, replaced)
 
 
-def check_text_model(table: FeatureTable, model: str) -> None:
-    """Refuse a model that can't embed a text, and name the command that makes a fitting table."""
-    if is_published_encoder(model) and family(model) == "xclip":
+def is_text_model(model: str) -> bool:
+    return is_published_encoder(model) and family(model) == "xclip"
+
+
+def check_text_model(table: FeatureTable) -> None:
+    """Refuse a table whose model can't embed a text, and name the command for a fitting one."""
+    if is_text_model(model := table.description.name):
         return
-    every = table.request_values().get("every_seconds")
-    segments = f" --every {every:g}s" if every else ""
+    request = table.request_values()
+    times = {name: request.get(f"{name}_seconds") for name in ("every", "shown")}
+    options = "".join(f" --{name} {seconds:g}s" for name, seconds in times.items() if seconds)
     raise ConfigError(
-        f"{table.path}: expected X-CLIP for --text, found {model or 'another model'}. Run "
-        f"`motion embed {XCLIP} VIDEOS{segments} -o xclip.parquet`, and search that table. If "
-        "X-CLIP's folder has moved, give it as MODEL"
+        f"{table.path}: expected X-CLIP for --text, found {model or 'another model'}. If that is a "
+        "folder with X-CLIP, give its present path as MODEL. Otherwise run "
+        f"`motion embed {XCLIP} VIDEOS{options} -o xclip.parquet`, and search that table"
     )
 
 

@@ -232,7 +232,10 @@ def read_processor(encoder: str) -> dict[str, Any]:
 
 
 def tokenizer_path(encoder: str) -> Path:
-    _read(encoder, name := "tokenizer.json")  # Refuse a missing or damaged file.
+    name = "tokenizer.json"
+    if Path(encoder).is_dir() and not Path(encoder, name).exists():
+        raise ConfigError(f"{encoder}: expected the model's {name} for a text, found no such file")
+    _read(encoder, name)  # Refuse a damaged file, or one that can't be downloaded.
     return _path(encoder, name)
 
 

@@ -1,6 +1,7 @@
 """The files that `motion inspect` writes: a self-contained page, and a CSV table."""
 
 import posixpath
+import re
 from collections.abc import Iterable
 from functools import cache
 from pathlib import Path
@@ -61,7 +62,9 @@ def _fault_kinds(findings: pd.DataFrame) -> pd.Series[str]:
 
 def _without_path(remark: str, path: str) -> str:
     """Shorten a remark for a caption, which already names the file."""
-    return remark.replace(f": {path}:", ":").replace(path, "the file")
+    if f": {path}:" in remark:
+        return remark.replace(f": {path}:", ":", 1)
+    return re.sub(rf"(?<= ){re.escape(path)}(?![^ :,])", "the file", remark, count=1)
 
 
 class _Previews:

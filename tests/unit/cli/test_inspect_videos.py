@@ -14,6 +14,7 @@ from pipelines import inspect_videos
 from pipelines.features.builtin import Builtin
 from pipelines.features.inspection import report
 from pipelines.features.inspection.collection import Collection
+from pipelines.features.inspection.report import _without_path
 from pipelines.io.errors import ConfigError, PipelineError
 from tests.browser import browser_page
 from tests.footage import converted, footage, trial, write, write_h264
@@ -236,3 +237,15 @@ def test_the_map_plays_each_video_at_360_px_and_names_stay_text():
         page.check("#by-folder")
         assert page.locator("circle").evaluate_all(fills) == 2
         assert page.evaluate("document.documentElement.scrollWidth") <= 360
+
+
+@pytest.mark.parametrize(
+    ("remark", "path", "caption"),
+    [
+        ("black", "k", "black"),
+        ("truncated: 1: 1 of 12 frames", "1", "truncated: 1 of 12 frames"),
+        ("unreadable: a/b.mp4 has no frame", "a/b.mp4", "unreadable: the file has no frame"),
+    ],
+)
+def test_a_caption_drops_only_the_path(remark, path, caption):
+    assert _without_path(remark, path) == caption

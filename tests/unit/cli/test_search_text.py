@@ -88,6 +88,8 @@ def test_bad_input_is_refused_before_the_weights_are_loaded(monkeypatch):
         (["--text", "a " * 76], "77"),
         (["--text", "a", "--by", "motion"], "--by"),
         (["videos/0.avi", "--text", "a"], "QUERY"),
+        (["--text", "person", "kicks"], "quotes"),
+        (["videos", "--text", "a"], "QUERY"),
         ([], "QUERY"),
     ]:
         with pytest.raises(ConfigError, match=fact):
@@ -97,3 +99,11 @@ def test_bad_input_is_refused_before_the_weights_are_loaded(monkeypatch):
     shutil.copytree("encoder", "incomplete", ignore=shutil.ignore_patterns("tokenizer.json"))
     with pytest.raises(ConfigError, match=r"tokenizer\.json"):
         search("incomplete", "--text", "a", "--in", "videos.parquet")
+
+
+def test_the_page_names_a_query_that_was_skipped():
+    Path("broken.avi").write_text("no video")
+
+    search("videos/1.avi", "broken.avi", "--in", "builtin.parquet")
+
+    assert "broken.avi" in Path("search.html").read_text("utf-8")

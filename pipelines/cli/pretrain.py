@@ -5,7 +5,7 @@ import logging
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from pipelines.cli.arguments import add_cores, print_line
 from pipelines.cli.train import check_folders
@@ -24,6 +24,12 @@ if TYPE_CHECKING:
 NETWORK_FILES = ("model.pt", "frames.json", "videos.parquet", "training.png", "README.md")
 
 log = logging.getLogger(__name__)
+
+
+class Sizes(NamedTuple):
+    num_clips: int
+    num_labelled: int
+    num_frames: int  # Stored frames of all clips.
 
 
 def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
@@ -91,7 +97,8 @@ def _pretrain(args: argparse.Namespace) -> None:
         source = Path("results/data/sources", "+".join(_source_names(file)) + ".parquet")
         with file.saved_unless_refused():
             _make([source], file.path, args)
-            file = _fit_to_folder(file, videos, source, args)
+            file, sizes = _fit_to_folder(file, videos, source, args.method)
+        file = _fit_schedules(file, sizes, args)
         options = [*_run_options(file, args), "--configfile", str(file.path)]
         launch.run_or_exit([*options, "-n"] if args.dry_run else options)
         if args.dry_run:
@@ -118,8 +125,6 @@ def _read_settings(args: argparse.Namespace) -> tuple[SettingsFile, Videos]:
     has_images = inputs.are_photos or inputs.are_numbered_images
     are_photos = inputs.are_photos if has_images else None
     file = read_file(inputs.videos, args.method, args.labelled, args.preset, are_photos)
-    if args.hours:
-        file = file.with_time_budget(args.method, {"hours": args.hours})
     if inputs.are_photos and args.method != "mosi":
         raise ConfigError(
             f"{args.method} learns from motion: expected videos in {args.folder}, found images, "
@@ -137,18 +142,16 @@ def _read_settings(args: argparse.Namespace) -> tuple[SettingsFile, Videos]:
 
 
 def _fit_to_folder(
-    file: SettingsFile, videos: Videos, source: Path, args: argparse.Namespace
-) -> SettingsFile:
-    """Adapt batch sizes, clusters and schedules to the dataset's size; log and save them."""
+    file: SettingsFile, videos: Videos, source: Path, method: str
+) -> tuple[SettingsFile, Sizes]:
+    """Measure the dataset, and lower the batch sizes and clusters if it is small."""
     from pipelines.cli import pretrain_notices as notices
-    from pipelines.cli.pretrain_schedules import trainings_of
-    from pipelines.cli.pretrain_settings import fitted, for_few_videos
+    from pipelines.cli.pretrain_settings import for_few_videos
     from pipelines.runner.costs.work import stored_frames
     from pipelines.video.datasets.folder_adapter import SPLIT
     from pipelines.video.datasets.manifest import read_manifest
     from pipelines.video.datasets.select_source import read_source
 
-    method = args.method
     probed = read_manifest(Path("results/data", file.name, f"splits/{SPLIT}.parquet"))
     notices.name_skipped(file, videos)
     source_ids = read_source(source)
@@ -156,37 +159,41 @@ def _fit_to_folder(
     clips = _usable([video for video in probed if video.video_id in source_ids], frames, method)
     num_labelled = _count_labelled(file)
     file, lowered = for_few_videos(file, method, len(clips))
-    if file.time_budget(method):
-        file = _fit_to_hours(file, len(clips), num_labelled, args)
-    file = fitted(file, len(clips), num_labelled)
-    trainings = [*trainings_of(file.row(method), len(clips), num_labelled)]
     num_files = len({clip.path for clip in clips})
-    num_frames = sum(stored_frames(clip, frames) for clip in clips)
     kind = "photos" if file.settings.datasets[file.name].get("photos") else "videos"
     in_segments = f", as {len(clips):,} clips" if len(clips) > num_files else ""
     log.info("Pretraining on %d %s%s", num_files, kind, in_segments)
     if lowered:
         log.warning(f"{len(clips)} clips are few, so this lowers {lowered}")
-    if budget := file.time_budget(method):
-        log.info("These lengths fit the whole command into %g hours:", budget["hours"])
-    for training in trainings:
-        log.info("  %s", training.describe(num_frames))
-    notices.check_lengths(trainings)
-    file.save()
-    return file
+    return file, Sizes(len(clips), num_labelled, sum(stored_frames(clip, frames) for clip in clips))
 
 
-def _fit_to_hours(
-    file: SettingsFile, num_clips: int, num_labelled: int, args: argparse.Namespace
-) -> SettingsFile:
+def _fit_schedules(file: SettingsFile, sizes: Sizes, args: argparse.Namespace) -> SettingsFile:
+    """Fit the schedules to the dataset's size and to any hours; log and save them."""
     from pipelines.cli.pretrain_hours import Fitting
+    from pipelines.cli.pretrain_notices import check_lengths
+    from pipelines.cli.pretrain_schedules import trainings_of
+    from pipelines.cli.pretrain_settings import fitted
 
     def make(model: Path, settings: Path) -> None:
         _make([model], settings, args)
 
-    fitting = Fitting(file, args.method, num_clips, num_labelled)
-    budget = fitting.budget(_run_options(file, args), None if args.dry_run else make)
-    return file.with_time_budget(args.method, budget)
+    method, counts = args.method, sizes[:2]
+    fitted_file = fitted(file, *counts)
+    if args.hours:
+        fitted_file.save()  # Refused hours are not saved, but all else is.
+        file = file.with_time_budget(method, {"hours": args.hours})
+    if hours := file.time_budget(method).get("hours"):
+        fitting = Fitting(file, method, *counts)
+        budget = fitting.budget(_run_options(file, args), None if args.dry_run else make)
+        fitted_file = fitted(file.with_time_budget(method, budget), *counts)
+        log.info("These lengths fit the whole command into %g hours:", hours)
+    trainings = [*trainings_of(fitted_file.row(method), *counts)]
+    for training in trainings:
+        log.info("  %s", training.describe(sizes.num_frames))
+    check_lengths(trainings)
+    fitted_file.save()
+    return fitted_file
 
 
 def _describe(file: SettingsFile, method: str, are_photos: bool) -> Iterator[str]:

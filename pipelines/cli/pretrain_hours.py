@@ -21,15 +21,18 @@ from pipelines.cli.pretrain_settings import SettingsFile, fitted
 from pipelines.io.errors import ConfigError
 from pipelines.runner import launch
 from pipelines.runner.costs.durations import duration
-from pipelines.runner.plan.stage import ADDRESS
+from pipelines.runner.plan.stage import ADDRESS, SETTINGS, Stage
 from pipelines.settings.sections import Section, nested
 
 RULES = "pretrain", "self_train"  # Their trainings are scaled.
+FOLDERS = "results/pretraining", "results/training/self_training"
 # A pilot has this share of the shortest useful schedule, and at least so many steps.
 PILOT_SHARE, MIN_PILOT_STEPS = 0.05, 40
 # After the pilot, a run is refused only if its shortest schedules exceed its hours by this factor.
 MAX_OVERRUN = 1.2
 MIN_SCALE, MAX_SCALE = 1e-6, 1e6
+
+Make = Callable[[Path, Path], None]  # Builds a file with the settings in a second one.
 
 log = logging.getLogger(__name__)
 
@@ -60,27 +63,35 @@ class Fitting:
                 f"found both. Remove that length, or --hours and the target's time_budgets.{method}"
             )
 
-    def budget(self, options: Sequence[str], make: Callable[[Path, Path], None] | None) -> Section:
-        """Return the method's entry of `time_budgets`, with its `scale`.
+    def budget(self, options: Sequence[str], make: Make | None) -> Section:
+        """Return changes of the method's entry of `time_budgets`, above all its `scale`.
 
-        `options` name the run's results and machine. `make` builds a file with some settings; it is
-        None in a dry run, which has no pilot.
+        `options` name the run's results and machine. A dry run has no `make`, and so no pilot.
         """
-        hours, model = self._budget["hours"], self._at(1).models(self._method)[0]
-        address = ADDRESS.findall(model.as_posix())[0]
-        fitted_to = f"{hours:g} hours, {self._counts[0]} clips, {address}"
-        if scale := self._budget.get("measured", {}).get(fitted_to):
+        address = ADDRESS.findall(self._at(1).models(self._method)[0].as_posix())[0]
+        fitted_to = f"{self._budget['hours']:g} hours, {self._counts[0]} clips, {address}"
+        if (scale := self._budget["scales"].get(fitted_to)) and self._has_begun(scale):
             return {"scale": scale}
         times = self._forecast(options)
         pilot_seconds = times.step * sum(map(_pilot_steps, self._trainings))
-        times = times._replace(other=times.other + pilot_seconds)
-        if make is None:
-            return {"scale": self._scale(times, 0.0, 1.0)}
-        self._scale(times, 0.0, 1.0)  # Refuse before the preprocessing.
-        step_seconds = self._time_pilot(make)
-        times = self._forecast(options).with_step(step_seconds)
-        scale = self._scale(times, time.time() - psutil.Process().create_time(), MAX_OVERRUN)
-        return {"scale": scale, "measured": {fitted_to: scale}}
+        # This refuses too few hours before the preprocessing.
+        scale = self._scale(times._replace(other=times.other + pilot_seconds), 0.0, 1.0)
+        if make:
+            self._at(scale).save()
+            step_seconds = self._time_pilot(make)
+            times = self._forecast(options).with_step(step_seconds)
+            scale = self._scale(times, time.time() - psutil.Process().create_time(), MAX_OVERRUN)
+        return {"scale": scale, "scales": {fitted_to: scale}}
+
+    def _has_begun(self, scale: float) -> bool:
+        """Return whether the first scaled training has taken steps, with any profile."""
+        first = next(training for training in self._trainings if not training.has_edited_length)
+        paths = (path for folder in FOLDERS for path in Path(folder).glob(f"*/{SETTINGS}"))
+        return any(
+            Stage.read(path).settings["recipe"]["schedule"]["length"] == first.scaled(scale)
+            for path in paths
+            if any(path.parent.glob(f"*/{self._file.name}.*/**/steps.csv"))
+        )
 
     def _num_steps(self, scale: float) -> int:
         return sum(training.num_steps_at(training.scaled(scale)) for training in self._trainings)
@@ -112,17 +123,24 @@ class Fitting:
         path = self._at(MIN_SCALE).save_for_one_run()
         # A finished training of these lengths must count too.
         seconds, by_rule = launch.forecast([*options, "--configfile", str(path), "-R", *RULES])
-        pretraining = sum(by_rule.get(rule, 0) for rule in RULES)
+        jobs = [job for rule in RULES for job in by_rule.get(rule, ())]
+        if len(jobs) > len(self._trainings):
+            raise ConfigError(
+                f"--hours: expected one network to pretrain, found several. In {self._file.path}, "
+                "set the target's pretraining_seed to 0, and remove the rows that you added to "
+                "its leaderboard"
+            )
+        pretraining, tuning = sum(jobs), sum(by_rule.get("finetune", ()))
         if not pretraining:
             raise ConfigError("--hours: this network has no forecast; set its schedule's length")
         other = seconds - pretraining
-        return Times(
-            pretraining / self._num_steps(0), other, min(other, by_rule.get("finetune", 0))
-        )
+        return Times(pretraining / self._num_steps(0), other, min(other, tuning))
 
-    def _time_pilot(self, make: Callable[[Path, Path], None]) -> float:
+    def _time_pilot(self, make: Make) -> float:
         """Preprocess the videos, train briefly, and return the mean seconds of a step."""
-        log.info("To fit the schedules, a short pilot of the training follows the preprocessing")
+        log.info(
+            "After the preprocessing, a short pilot times the training; its network is deleted"
+        )
         pilots = (training.as_pilot(_pilot_steps(training)) for training in self._trainings)
         changes, name = nested(dict(ChainMap(*pilots))), f"{self._file.name}_fitted"
         # The user's preset needs them too, since its values outrank the fitted ones.
@@ -130,7 +148,8 @@ class Fitting:
         file = self._at(1).changed({"presets": presets})
         models = file.models(self._method)
         new_models = [model for model in models if not model.exists()]
-        make(models[0], file.save_for_one_run())
+        link = ADDRESS.sub(file.resolved()[0]["preset"], models[0].as_posix(), count=1)
+        make(Path(link), file.save_for_one_run())
         # The first steps start the loader, and choose the GPU's kernels.
         steps = [pd.read_csv(model.with_name("steps.csv"))["seconds"] for model in models]
         for model in new_models:

@@ -64,8 +64,11 @@ class Training(NamedTuple):
 
     def scaled(self, scale: float) -> int:
         """Return the length times `scale`, but at least `min_length`; a user-set length stays."""
-        length = self.recipe.schedule.length
-        return length if self.has_edited_length else max(1, self.min_length, round(scale * length))
+        schedule = self.recipe.schedule
+        if self.has_edited_length:
+            return schedule.length
+        warmup = schedule.warmup if self._is_edited("warmup") else 0
+        return max(int(warmup) + 1, self.min_length, round(scale * schedule.length))
 
     def rescheduled(self, scale: float) -> Section:
         """Return overrides that fit the schedule to its `scaled` length; user-set values stay."""

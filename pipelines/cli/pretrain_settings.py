@@ -11,7 +11,7 @@ from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.extract_settings import dataset_name
 from pipelines.cli.pretrain_schedules import TEACHER, num_clusters, trainings_of
 from pipelines.cli.train import configured_folders, format_root, read_dataset_options
-from pipelines.io.atomic import rewrite_file, write_text
+from pipelines.io.atomic import rewrite_file
 from pipelines.io.errors import ConfigError, PipelineError
 from pipelines.io.file_identity import digest_of
 from pipelines.io.provenance import project_folder
@@ -189,43 +189,42 @@ def read_file(
     if labelled:
         file = _with_labels(file, labelled)
     if file.is_scored:
-        file = _with_one_pretraining(_with_leaderboard(file, method))
+        file = _with_one_pretraining(_with_leaderboard(file, method), method)
     return _with_fitted_preset(file)
 
 
 def _with_files(file: SettingsFile, files: list[str]) -> SettingsFile:
     """List the folder's videos, unless the user has changed the list of an earlier run."""
-    record, saved = Path("results/data", file.name, "listed_files.txt"), _saved_files(file)
-    if saved and record.exists() and _digest(saved) not in record.read_text("utf-8").split():
+    saved = file.values["datasets"][file.name].get("files")
+    if saved and file.resolved()[0]["files_digest"] not in ("", _digest(saved)):
         return file
-    # The saved list returns if this run is refused.
-    write_text(record, f"{_digest(saved)}\n{_digest(files)}\n")
-    return file.changed({"datasets": {file.name: {"files": files}}})
-
-
-def _saved_files(file: SettingsFile) -> list[str]:
-    return file.values["datasets"][file.name].get("files") or []
+    target = {"files_digest": _digest(files)}
+    return file.changed({"datasets": {file.name: {"files": files}}, "targets": {file.name: target}})
 
 
 def _digest(files: list[str]) -> str:
-    return digest_of(canonical(files).encode())
+    return digest_of(canonical(files).encode())[:16]
 
 
-def _with_one_pretraining(file: SettingsFile) -> SettingsFile:
-    """Fine-tune one network with all seeds, unless each seed's network has been scored already."""
-    is_chosen = "pretraining_seed" in file.values["targets"][file.name]
-    if is_chosen or Path("results", f"{file.name}_leaderboard.csv").exists():
+def _with_one_pretraining(file: SettingsFile, method: str) -> SettingsFile:
+    """Fine-tune one network with all seeds, unless another seed's is finished already."""
+    first, *others = file.resolved()[0]["seeds"]
+    pattern = f"pretraining/*/{method}/{file.name}.*/seed{{}}/model.pt"
+    if method == "motionfit":
+        pattern = f"training/self_training/*/*.seed{{}}/{file.name}.*/model.pt"
+    has_others = any(any(Path("results").glob(pattern.format(seed))) for seed in others)
+    if has_others or "pretraining_seed" in file.values["targets"][file.name]:
         return file
-    seed = file.resolved()[0]["seeds"][0]
-    return file.changed({"targets": {file.name: {"pretraining_seed": seed}}})
+    return file.changed({"targets": {file.name: {"pretraining_seed": first}}})
 
 
 def new_file(name: str, dataset: Section, preset: str = DEFAULT_PRESET) -> SettingsFile:
     dataset = dataset | {"labels": "none", "segment_seconds": SEGMENT_SECONDS}
+    files = dataset.get("files")
     values = {
         "datasets": {name: dataset},
         "presets": {name: {"base": "", **nested(WHOLE_FOLDER)}},
-        "targets": {},
+        "targets": {name: {"files_digest": _digest(files)}} if files else {},
         # Skipped videos never stop the run; the command lists them.
         "limits": {"max_skipped_fraction": 1.0},
     }

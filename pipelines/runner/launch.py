@@ -41,8 +41,8 @@ def run_or_exit(options: Sequence[str]) -> None:
         sys.exit(exit_code)
 
 
-def forecast(options: Sequence[str]) -> tuple[float, dict[str, float]]:
-    """Return the seconds that a silent dry run forecasts: in all, and for each rule's jobs."""
+def forecast(options: Sequence[str]) -> tuple[float, dict[str, list[float]]]:
+    """Return the seconds that a silent dry run forecasts: in all, and for each job by rule."""
     with TemporaryDirectory() as folder:
         path = Path(folder, "forecast.json")
         variables = environment() | {FORECAST_FILE: str(path)}

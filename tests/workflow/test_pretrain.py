@@ -14,15 +14,16 @@ import yaml
 from pipelines import evaluate, load_backbone
 from pipelines.cli.extract_inputs import find_videos
 from pipelines.cli.main import build_parser, main
-from pipelines.cli.pretrain_hours import MIN_PILOT_STEPS, Fitting
 from pipelines.cli.pretrain_settings import for_few_videos, read_file
 from pipelines.io.errors import ConfigError
 from pipelines.models.weights import load_stored_model
+from pipelines.runner import launch
 from pipelines.video.datasets.pretraining_videos import (
     find_pretraining_videos,
     write_pretraining_videos,
 )
 from pipelines.video.datasets.select_source import read_source
+from tests.workflow.warm import python_folder
 from tests.workflow.workspace import REPOSITORY, Workspace
 
 PAGE = (REPOSITORY / "docs/pretrain.md").read_text("utf-8")
@@ -197,18 +198,20 @@ def test_mosi_uses_every_photo(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_pilot_times_a_step_and_leaves_no_network(folder):
-    def make(model, settings):
-        motion(folder, f"make {model} --configfile {settings}")
-        steps.append(pd.read_csv(model.with_name("steps.csv")))
+def test_hours_are_fitted_by_a_pilot_and_a_second_run_keeps_the_network(folder, monkeypatch):
+    # Three times the preset's four steps, however fast or busy this machine is.
+    monkeypatch.setattr("pipelines.cli.pretrain_hours.MAX_SCALE", 3)
+    monkeypatch.setattr(launch, "START", (str(python_folder() / "python"), *launch.START[1:]))
+    monkeypatch.setenv("PYTHONPATH", str(REPOSITORY))
+    command = ["pretrain", "videos", "--method", "mosi", "--preset", "smoke"]
 
-    file, steps = read_file(find_videos([Path("videos")]), "mosi", None, "smoke"), []
+    main(build_parser().parse_args([*command, "--hours", "9"]))
+    main(build_parser().parse_args(command))
 
-    seconds = Fitting(file, "mosi", 3, 0)._time_pilot(make)
-
-    assert len(steps[0]) >= MIN_PILOT_STEPS
-    assert 0 < steps[0]["seconds"].min() <= seconds <= steps[0]["seconds"].max()
-    assert not [*folder.glob("results/**/model.pt")]
+    (steps,) = {path.resolve() for path in folder.glob("results/pretraining/**/steps.csv")}
+    presets = yaml.safe_load(Path("videos_pretrain.yaml").read_text())["presets"]
+    schedule = presets["videos_pretrain_fitted"]["pretraining"]["mosi"]["schedule"]
+    assert len(pd.read_csv(steps)) == schedule["length"] == 12
 
 
 def test_settings_follow_the_number_of_videos(folder):

@@ -49,7 +49,7 @@ log = logging.getLogger(__name__)
 # A shard is about ten minutes of work. Small datasets get smaller shards, to keep all cores busy.
 VIDEOS_PER_SHARD, SECONDS_PER_SHARD = 500, 5000
 VIDEOS_PER_SMALL_SHARD = 100
-NUM_CORES = 8
+NUM_CORES, MAX_SHARDS = 8, 9999  # Shard names have four digits.
 # A dataset is resharded when it has grown by this factor, as after a first try on a few videos.
 MAX_GROWTH = 4
 
@@ -76,7 +76,7 @@ def choose_shard_count(
     `num_files` is given, there are at most that many shards, since the segments of one recording
     share a shard. `video_seconds` reads the mean length of a sample.
     """
-    most = num_files or num_videos or 1
+    most = min(num_files or num_videos or 1, MAX_SHARDS)
     wanted = min(_shards_for(num_videos), most)
     present = max(_present_counts(dataset, results), default=0)
     # Footage alone reshards nothing: the number of videos must have grown too.

@@ -16,6 +16,7 @@ from pipelines.cli.pretrain_hours import Fitting
 from pipelines.cli.pretrain_inputs import find_inputs
 from pipelines.cli.pretrain_schedules import MIN_EPOCHS, trainings_of
 from pipelines.cli.pretrain_settings import FLIP, SettingsFile, fitted, for_few_videos, read_file
+from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError
 from pipelines.runner import launch
 from pipelines.runner.datasets.catalog import remark_on_other_files
@@ -410,29 +411,59 @@ def test_a_finished_network_and_the_user_keep_their_clusters(monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("method", ["video_la_idt", "motionfit"])
-def test_hours_scale_the_schedules_by_a_pilot_and_a_second_run_keeps_them(monkeypatch, method):
+def test_hours_scale_the_schedules_by_a_pilot_and_a_second_run_keeps_them(monkeypatch):
+    method = "motionfit"
+
     def forecast(options):  # 0.1 s for a step, and 600 s for the rest.
         num_steps = sum(one.min_steps for one in pretrainings(first))
-        return 600 + 0.1 * num_steps, {"pretrain": 0.1 * num_steps}
+        return 600 + 0.1 * num_steps, {"pretrain": [0.1 * num_steps] * num_networks}
 
     def pretrainings(file):
         return [one for one in trainings(file, method, 900) if "teacher" not in one.key]
 
-    def fit(hours, step_seconds):
+    def fit(hours, step_seconds, begins=False):
         monkeypatch.setattr(Fitting, "_time_pilot", lambda *_: step_seconds)
         file = read_file(VIDEOS, method, None, "").with_time_budget(method, {"hours": hours})
         budget = Fitting(file, method, 900, 40).budget([], step_seconds and print)
         (file := fitted(file.with_time_budget(method, budget), 900, 40)).save()
+        if begins:
+            model = file.models(method)[-1]
+            write_text(model.with_name("steps.csv"), "step")
+            plan = file.plan()
+            export_network(plan, file.pool, method)
+            write_text((stage := stage_of(plan, str(model))).path, stage.text())
         return sum(one.num_steps for one in pretrainings(file))
 
     Path("clips/annotations.csv").write_text("video,label,split1\na/w/1.mp4,a,train\n")
-    first = after_a_run(method, 900, "gpu", Path("clips"))
+    first, num_networks = after_a_run(method, 900, "gpu", Path("clips")), 1
     monkeypatch.setattr(launch, "forecast", forecast)
 
     assert fit(40, None) == pytest.approx(40 * 36_000, rel=0.02)
-    assert (slower := fit(40, 0.4)) == pytest.approx(10 * 36_000, rel=0.03)
+    assert (slower := fit(40, 0.4, begins=True)) == pytest.approx(10 * 36_000, rel=0.03)
     assert fit(20, None) == pytest.approx(20 * 36_000, rel=0.02)
-    assert fit(40, 0.2) == slower
+    assert fit(40, None) == fit(40, 0.2) == slower
     with pytest.raises(ConfigError, match=r"at least 0\.[23]"):
         fit(0.1, 0.1)
+    num_networks = 9
+    with pytest.raises(ConfigError, match="pretraining_seed"):
+        fit(10, None)
+
+
+@pytest.mark.slow
+def test_a_shortened_schedule_has_room_for_the_users_warmup():
+    after_a_run("modist", 20_000, "gpu")
+    edit({"pretraining.modist.schedule.warmup": 35})
+    file = read_file(VIDEOS, "modist", None, "")
+
+    file = fitted(file.with_time_budget("modist", {"hours": 1, "scale": 0.001}), 20_000, 0)
+
+    assert file.resolved()[1]["pretraining"]["modist"]["schedule"]["warmup"] == 35
+
+
+@pytest.mark.slow
+def test_only_finished_networks_of_several_seeds_keep_a_pretraining_for_each():
+    write_text(Path(f"results/pretraining/0123456789ab/mosi/{NAME}.all/seed1/model.pt"), "")
+
+    files = (read_file(VIDEOS, method, Path("clips"), "") for method in ("mosi", "modist"))
+
+    assert [file.resolved()[0]["pretraining_seed"] for file in files] == [None, 0]

@@ -94,7 +94,7 @@ def _bottleneck(costs: Mapping[Job, Cost], slots: Mapping[Job, Slot]) -> str:
 
 
 def format_costs(rows: Sequence[PlanRow]) -> str:
-    table = Table("rule", "methods", box=None, pad_edge=False)
+    table = Table("stage", "methods", box=None, pad_edge=False)
     for title in ("jobs", "GPU-hours", "core-hours", "disk (GB)"):
         table.add_column(title, justify="right")
     for row in rows:

@@ -79,7 +79,9 @@ class Fitting:
         if make:
             self._at(scale).save()
             step_seconds = self._time_pilot(make)
-            times = self._forecast(options).with_step(step_seconds)
+            times = self._forecast(options)
+            log.info("The pilot's steps took %.2g times their forecast", step_seconds / times.step)
+            times = times.with_step(step_seconds)
             scale = self._scale(times, time.time() - psutil.Process().create_time(), MAX_OVERRUN)
         return {"scale": scale, "scales": {fitted_to: scale}}
 
@@ -154,6 +156,10 @@ class Fitting:
         steps = [pd.read_csv(model.with_name("steps.csv"))["seconds"] for model in models]
         for model in new_models:
             shutil.rmtree(model.parent)
+            # Without its settings, the next run does not take the pilot for finished work.
+            stage = next(folder for folder in model.parents if ADDRESS.fullmatch(folder.name))
+            if not any(stage.rglob("*.pt")):
+                shutil.rmtree(stage)
         return float(pd.concat(seconds[len(seconds) // 2 :] for seconds in steps).mean())
 
 

@@ -198,7 +198,7 @@ def test_mosi_uses_every_photo(tmp_path):
 
 
 @pytest.mark.slow
-def test_hours_are_fitted_by_a_pilot_and_a_second_run_keeps_the_network(folder, monkeypatch):
+def test_hours_are_fitted_by_a_pilot_and_a_second_run_keeps_the_network(folder, monkeypatch, capfd):
     # Three times the preset's four steps, however fast or busy this machine is.
     monkeypatch.setattr("pipelines.cli.pretrain_hours.MAX_SCALE", 3)
     monkeypatch.setattr(launch, "START", (str(python_folder() / "python"), *launch.START[1:]))
@@ -212,6 +212,7 @@ def test_hours_are_fitted_by_a_pilot_and_a_second_run_keeps_the_network(folder, 
     presets = yaml.safe_load(Path("videos_pretrain.yaml").read_text())["presets"]
     schedule = presets["videos_pretrain_fitted"]["pretraining"]["mosi"]["schedule"]
     assert len(pd.read_csv(steps)) == schedule["length"] == 12
+    assert "recomputed" not in capfd.readouterr().err
 
 
 def test_settings_follow_the_number_of_videos(folder):

@@ -100,7 +100,7 @@ test-slow: setup ## the slow tests and the manual's lint, which CI runs too
 	@$(MAKE) --no-print-directory lint-docs
 	$(PYTEST) -m "slow and not release"
 
-test-release: setup ## all other tests, before a release: the middle releases, HTCondor and Wine
+test-release: setup ## all other tests, before a release: the longest ones, real schedulers and Wine
 	$(PYTEST) -m release
 	.ci/release
 

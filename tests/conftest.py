@@ -2,6 +2,7 @@
 
 import gc
 import os
+import re
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -18,7 +19,7 @@ from tests.real_data import SHARED_DATA
 MakeVideo = Callable[..., Path]
 
 # The longest files of both suites start first, so that no worker is idle while another finishes.
-FIRST_FILES = ("tests/workflow/test_incremental.py", "tests/workflow/test_slurm.py")
+FIRST_FILES = ("tests/workflow/test_incremental.py", "tests/workflow/test_gpu.py")
 
 use_small_encoder()
 # Without cached bytecode, each of the hundreds of jobs would compile its modules again.
@@ -50,9 +51,8 @@ def pytest_sessionfinish() -> None:
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     if config.option.markexpr.startswith("not slow") and collection_path.suffix == ".py":
         # Importing them would take each worker several seconds.
-        return (
-            True if b"\npytestmark = pytest.mark.slow\n" in collection_path.read_bytes() else None
-        )
+        is_slow = re.search(rb"\npytestmark = \[?pytest.mark.slow\b", collection_path.read_bytes())
+        return True if is_slow else None
     if not is_portable_run(config):
         return None
     files = collection_path.rglob("test_*.py") if collection_path.is_dir() else [collection_path]

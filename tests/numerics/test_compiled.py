@@ -65,6 +65,7 @@ def test_first_run_equals_the_next(tmp_path, compute):
 
 @needs_compiler
 @pytest.mark.parametrize("objective", OBJECTIVES)
+@pytest.mark.release
 def test_compiled_networks_learn_every_objective_alike(
     tiny_dataset, baseline, monkeypatch, objective
 ):

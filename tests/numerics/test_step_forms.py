@@ -8,7 +8,7 @@ import torch
 from pipelines.models.heads import build_classifier
 from tests.benchmarks.step_forms import align_channels, flatten_layers
 
-pytestmark = [pytest.mark.numerics, pytest.mark.slow]
+pytestmark = [pytest.mark.numerics, pytest.mark.slow, pytest.mark.release]
 
 
 @pytest.mark.parametrize("name", ["r2plus1d-18", "r2plus1d-10-mosi", "r3d-18", "motion-r50"])

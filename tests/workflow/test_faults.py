@@ -170,6 +170,7 @@ def references(tmp_path_factory):
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("fault", FAULTS)
 @pytest.mark.parametrize("command", COMMANDS)
+@pytest.mark.release
 def test_a_command_is_complete_or_fails_and_resumes(references, tmp_path, command, fault, seed):
     start, expected, points = references[command]
     folder = shutil.copytree(start, tmp_path / "project", symlinks=True)

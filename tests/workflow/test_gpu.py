@@ -204,6 +204,7 @@ def test_clips_travel_as_integers(simulated, rule):
 
 
 @pytest.mark.parametrize("num_processes", [1, 2])
+@pytest.mark.release
 def test_trainings_fit_a_small_memory(finished, tmp_path, num_processes):
     work = finished.copy(tmp_path / "work")
     if work.variables:

@@ -22,7 +22,11 @@ from tests.workflow.slurm_cluster import wait_until
 from tests.workflow.stand_in_schedulers import age_waiting_jobs
 from tests.workflow.workspace import REPOSITORY, environment
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(obstacle()), reason=str(obstacle()))]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.release,
+    pytest.mark.skipif(bool(obstacle()), reason=str(obstacle())),
+]
 
 MODEL = "results/evaluation/ucf101/random/split1/seed{}/model.pt"
 SNAKEMAKE = [

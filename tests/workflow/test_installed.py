@@ -176,6 +176,7 @@ def test_the_small_installation_trains_and_uses_a_model(core, full, motion, make
     assert predicted.returncode == 0, predicted.stdout
 
 
+@pytest.mark.release
 def test_the_small_installation_uses_a_fast_model_and_refuses_to_train_one(
     core,
     motion,
@@ -192,6 +193,7 @@ def test_the_small_installation_uses_a_fast_model_and_refuses_to_train_one(
     assert not Path("days.yaml").exists()
 
 
+@pytest.mark.release
 def test_the_tutorial_on_recordings_runs_in_a_browser_on_the_small_installation(core, motion):
     printed = {}
     text = (REPOSITORY / "docs/tutorial_recordings.md").read_text("utf-8")
@@ -247,6 +249,7 @@ def test_the_tutorial_on_recordings_runs_in_a_browser_on_the_small_installation(
     assert Path("own.mp4").exists()
 
 
+@pytest.mark.release
 def test_the_tutorial_of_an_own_method_repeats_no_baseline(full, motion, smoke):
     """It gets the finished target `smoke` in place of UCF101."""
     page = (REPOSITORY / "docs/tutorial_method.md").read_text("utf-8")

@@ -131,6 +131,7 @@ def resume_on_cluster(work, variables, *options, **more):
     assert work.plan(FEATURES) == []
 
 
+@pytest.mark.release
 def test_a_cluster_job_takes_all_shards_with_one_gpu_and_its_retry_keeps_the_finished(
     work, tmp_path
 ):

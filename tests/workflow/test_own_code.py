@@ -92,6 +92,7 @@ def test_the_manuals_examples_train_their_backbone(workspace):
         assert history["backbone_change"].iloc[-1] > 0
 
 
+@pytest.mark.release
 def test_a_failed_job_is_debugged_and_resumed_on_two_processes(smoke, tmp_path, monkeypatch):
     work = smoke.copy(tmp_path / "work")
     monkeypatch.chdir(work.folder)

@@ -129,7 +129,9 @@ def test_annotated_recordings_are_the_labelled_clips(tmp_path, make_video, monke
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("method", ["modist", "video_la_idt"])
+@pytest.mark.parametrize(
+    "method", ["modist", pytest.param("video_la_idt", marks=pytest.mark.release)]
+)
 def test_uncut_recordings_are_pretrained_on_once_and_give_a_classifier(
     tmp_path, make_video, monkeypatch, method
 ):
@@ -158,6 +160,7 @@ def test_uncut_recordings_are_pretrained_on_once_and_give_a_classifier(
 
 
 @pytest.mark.slow
+@pytest.mark.release
 def test_the_manuals_published_weights_start_the_network_and_the_baseline(folder, make_video):
     import torch
     from torchvision.models.video import r2plus1d_18

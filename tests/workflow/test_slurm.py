@@ -25,7 +25,7 @@ from tests.workflow.test_many_shards import resume_on_cluster, with_teacher, wit
 from tests.workflow.test_recordings import write_days
 from tests.workflow.workspace import REPOSITORY, TIMEOUT_SECONDS, Workspace, environment
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.release]
 
 TABLE = "results/smoke_table5.csv"
 EVENTS = "results/events/days/new.csv"

@@ -128,7 +128,7 @@ def test_a_pairs_flow_does_not_depend_on_its_batch(solve):
 @pytest.mark.parametrize(
     "solve",
     # The interpreter takes over three minutes.
-    [pytest.param("interpreter", marks=pytest.mark.slow), pytest.param("gpu", marks=needs_gpu)],
+    [pytest.param("interpreter", marks=pytest.mark.release), pytest.param("gpu", marks=needs_gpu)],
     indirect=True,
 )
 @pytest.mark.timeout(1800)

@@ -354,8 +354,8 @@ def fitted(file: SettingsFile, num_clips: int, num_labelled: int) -> SettingsFil
             can_flip = is_known(row.values, key) and not row.usage.disabled_by(key)
             if can_flip and flip.is_edit and not row.origin(key).is_edit:
                 changes[key] = flip.value
-    file = file.changed({"presets": {f"{file.name}_fitted": nested(changes)}})
-    return _with_clusters(file, num_clips) if file.is_for_gpu else file
+    fitted_file = file.changed({"presets": {f"{file.name}_fitted": nested(changes)}})
+    return _with_clusters(fitted_file, num_clips) if file.is_for_gpu else fitted_file
 
 
 def _with_clusters(file: SettingsFile, num_clips: int) -> SettingsFile:

@@ -34,7 +34,7 @@ def test_a_rule_has_the_usual_form(name, text):
     # Only trainings run in several processes.
     assert ("{params.torchrun}" in text) == ("--history {output" in text)
     # It runs again when the version of its command rises.
-    assert re.search(rf'settings_of\(\w+\.{name}\)|results_version\("{name}"\)', text)
+    assert re.search(rf'settings_of\([\w.]+\.{name}\)|results_version\("{name}"\)', text)
 
 
 def test_no_private_member_is_used():

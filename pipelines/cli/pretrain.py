@@ -173,7 +173,7 @@ def _fit_schedules(file: SettingsFile, sizes: Sizes, args: argparse.Namespace) -
     from pipelines.cli.pretrain_hours import Fitting
     from pipelines.cli.pretrain_notices import check_lengths
     from pipelines.cli.pretrain_schedules import trainings_of
-    from pipelines.cli.pretrain_settings import fitted
+    from pipelines.cli.pretrain_settings import fitted, with_finished_seeds
 
     def make(model: Path, settings: Path) -> None:
         _make([model], settings, args)
@@ -181,17 +181,18 @@ def _fit_schedules(file: SettingsFile, sizes: Sizes, args: argparse.Namespace) -
     method, counts = args.method, sizes[:2]
     fitted_file = fitted(file, *counts)
     if args.hours:
-        fitted_file.save()  # Refused hours are not saved, but all else is.
+        fitted_file.save()  # The other options stay, also if these hours are refused.
         file = file.with_time_budget(method, {"hours": args.hours})
     if hours := file.time_budget(method).get("hours"):
         fitting = Fitting(file, method, *counts)
-        budget = fitting.budget(_run_options(file, args), None if args.dry_run else make)
-        fitted_file = fitted(file.with_time_budget(method, budget), *counts)
+        scale = fitting.scale(_run_options(file, args), None if args.dry_run else make)
+        fitted_file = fitted(file.with_time_budget(method, {"scale": scale}), *counts)
         log.info("These lengths fit the whole command into %g hours:", hours)
     trainings = [*trainings_of(fitted_file.row(method), *counts)]
     for training in trainings:
         log.info("  %s", training.describe(sizes.num_frames))
     check_lengths(trainings)
+    fitted_file = with_finished_seeds(fitted_file, method)
     fitted_file.save()
     return fitted_file
 
@@ -220,8 +221,7 @@ def _describe(file: SettingsFile, method: str, are_photos: bool) -> Iterator[str
             )
     if file.is_scored:
         root = file.values["datasets"][target["dataset"]]["root"]
-        work = "pretrains and fine-tunes" if target["pretraining_seed"] is None else "fine-tunes"
-        yield f"The score on {root} {work} with {plural(len(target['seeds']), 'seed')}"
+        yield f"The score on {root} fine-tunes with {plural(len(target['seeds']), 'seed')}"
     if keys := unread_edits(file, method):
         yield f"No job of this run reads {', '.join(keys)}"
 

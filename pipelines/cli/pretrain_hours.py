@@ -18,11 +18,12 @@ import psutil
 
 from pipelines.cli.pretrain_schedules import TEACHER, Training, trainings_of
 from pipelines.cli.pretrain_settings import SettingsFile, fitted
+from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError
 from pipelines.runner import launch
 from pipelines.runner.costs.durations import duration
-from pipelines.runner.plan.stage import ADDRESS, SETTINGS, Stage
-from pipelines.settings.sections import Section, nested
+from pipelines.runner.plan.stage import ADDRESS, SETTINGS, SETTINGS_FOLDER, Stage
+from pipelines.settings.sections import nested
 
 RULES = "pretrain", "self_train"  # Their trainings are scaled.
 FOLDERS = "results/pretraining", "results/training/self_training"
@@ -56,34 +57,36 @@ class Fitting:
         self._file, self._method, self._counts = file, method, (num_clips, num_labelled)
         trainings = trainings_of(file.row(method), num_clips, num_labelled)
         self._trainings = [training for training in trainings if training.key != TEACHER]
-        self._budget = file.time_budget(method)
+        self._hours: float = file.time_budget(method)["hours"]
         if all(training.has_edited_length for training in self._trainings):
             raise ConfigError(
                 f"{file.path}: expected either hours or {self._trainings[-1].key}.schedule.length, "
                 f"found both. Remove that length, or --hours and the target's time_budgets.{method}"
             )
 
-    def budget(self, options: Sequence[str], make: Make | None) -> Section:
-        """Return changes of the method's entry of `time_budgets`, above all its `scale`.
+    def scale(self, options: Sequence[str], make: Make | None) -> float:
+        """Return the factor of the default lengths at which the run takes its hours.
 
         `options` name the run's results and machine. A dry run has no `make`, and so no pilot.
         """
         address = ADDRESS.findall(self._at(1).models(self._method)[0].as_posix())[0]
-        fitted_to = f"{self._budget['hours']:g} hours, {self._counts[0]} clips, {address}"
-        if (scale := self._budget["scales"].get(fitted_to)) and self._has_begun(scale):
-            return {"scale": scale}
+        name = f"{self._file.name}-{address}-{self._counts[0]}_clips-{self._hours:g}_hours.txt"
+        record = SETTINGS_FOLDER / "time_budgets" / name  # It outlasts the settings file.
+        if record.exists() and self._has_begun(scale := float(record.read_text("utf-8"))):
+            return scale
         times = self._forecast(options)
         pilot_seconds = times.step * sum(map(_pilot_steps, self._trainings))
         # This refuses too few hours before the preprocessing.
-        scale = self._scale(times._replace(other=times.other + pilot_seconds), 0.0, 1.0)
+        scale = self._solve(times._replace(other=times.other + pilot_seconds), 0.0, 1.0)
         if make:
             self._at(scale).save()
             step_seconds = self._time_pilot(make)
             times = self._forecast(options)
             log.info("The pilot's steps took %.2g times their forecast", step_seconds / times.step)
             times = times.with_step(step_seconds)
-            scale = self._scale(times, time.time() - psutil.Process().create_time(), MAX_OVERRUN)
-        return {"scale": scale, "scales": {fitted_to: scale}}
+            scale = self._solve(times, time.time() - psutil.Process().create_time(), MAX_OVERRUN)
+        write_text(record, f"{scale}\n")
+        return scale
 
     def _has_begun(self, scale: float) -> bool:
         """Return whether the first scaled training has taken steps, with any profile."""
@@ -98,9 +101,8 @@ class Fitting:
     def _num_steps(self, scale: float) -> int:
         return sum(training.num_steps_at(training.scaled(scale)) for training in self._trainings)
 
-    def _scale(self, times: Times, elapsed: float, max_overrun: float) -> float:
-        """Return the factor of the default lengths at which the run takes its hours."""
-        hours = self._budget["hours"]
+    def _solve(self, times: Times, elapsed: float, max_overrun: float) -> float:
+        hours = self._hours
         least = elapsed + times.other + times.step * self._num_steps(0)
         if least > max_overrun * 3600 * hours:
             unit = 10 ** (math.floor(math.log10(least / 3600)) - 1)

@@ -67,8 +67,9 @@ class Training(NamedTuple):
         schedule = self.recipe.schedule
         if self.has_edited_length:
             return schedule.length
-        warmup = schedule.warmup if self._is_edited("warmup") else 0
-        return max(int(warmup) + 1, self.min_length, round(scale * schedule.length))
+        # Shortening leaves at least half of the schedule after a warm-up that the user has set.
+        room = min(schedule.length, math.ceil(2 * schedule.warmup)) * self._is_edited("warmup")
+        return max(1, room, self.min_length, round(scale * schedule.length))
 
     def rescheduled(self, scale: float) -> Section:
         """Return overrides that fit the schedule to its `scaled` length; user-set values stay."""

@@ -189,7 +189,7 @@ def read_file(
     if labelled:
         file = _with_labels(file, labelled)
     if file.is_scored:
-        file = _with_one_pretraining(_with_leaderboard(file, method), method)
+        file = _with_one_pretraining(_with_leaderboard(file, method))
     return _with_fitted_preset(file)
 
 
@@ -206,16 +206,25 @@ def _digest(files: list[str]) -> str:
     return digest_of(canonical(files).encode())[:16]
 
 
-def _with_one_pretraining(file: SettingsFile, method: str) -> SettingsFile:
-    """Fine-tune one network with all seeds, unless another seed's is finished already."""
-    first, *others = file.resolved()[0]["seeds"]
-    pattern = f"pretraining/*/{method}/{file.name}.*/seed{{}}/model.pt"
-    if method == "motionfit":
-        pattern = f"training/self_training/*/*.seed{{}}/{file.name}.*/model.pt"
-    has_others = any(any(Path("results").glob(pattern.format(seed))) for seed in others)
-    if has_others or "pretraining_seed" in file.values["targets"][file.name]:
+def _with_one_pretraining(file: SettingsFile) -> SettingsFile:
+    if "pretraining_seed" in file.values["targets"][file.name]:
         return file
+    first = file.resolved()[0]["seeds"][0]
     return file.changed({"targets": {file.name: {"pretraining_seed": first}}})
+
+
+def with_finished_seeds(file: SettingsFile, method: str) -> SettingsFile:
+    """Score each seed's own network, if all of them are finished with these settings."""
+    first, *others = (target := file.resolved()[0])["seeds"]
+    if not others or target["pretraining_seed"] != first:
+        return file
+    for seed in others:
+        seeded = file.changed({"targets": {file.name: {"pretraining_seed": seed}}})
+        if not seeded.models(method)[0].exists():
+            return file
+    values = deepcopy(file.values)
+    values["targets"][file.name].pop("pretraining_seed")
+    return SettingsFile(file.name, values)
 
 
 def new_file(name: str, dataset: Section, preset: str = DEFAULT_PRESET) -> SettingsFile:

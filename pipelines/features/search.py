@@ -110,9 +110,8 @@ def check_text_model(table: FeatureTable) -> None:
     """Refuse a table whose model can't embed a text, and name the command for a fitting one."""
     if is_text_model(model := table.description.name):
         return
-    request = table.request_values()
-    times = {name: request.get(f"{name}_seconds") for name in ("every", "shown")}
-    options = "".join(f" --{name} {seconds:g}s" for name, seconds in times.items() if seconds)
+    every = table.request_values().get("every_seconds")
+    options = f" --every {every:g}s" if every else ""
     raise ConfigError(
         f"{table.path}: expected X-CLIP for --text, found {model or 'another model'}. If that is a "
         "folder with X-CLIP, give its present path as MODEL. Otherwise run "

@@ -227,11 +227,11 @@ def test_a_limit_that_cuts_the_loaders_cores_gets_a_warning(submit):
 @pytest.mark.parametrize(
     ("limit", "options", "minutes", "named"),
     [
-        ("9-00:00:00", [], 3504, []),
+        ("9-00:00:00", [], 3507, []),
         ("2-00:00:00", [], 2880, []),
         ("1-06:00:00", [], 1800, ["num_shards"]),
         ("1-00:00:00", [], None, ["num_shards", *ONE_DAY]),
-        ("1-00:00:00", ["--set-resources", *ONE_DAY], 1440, ["runtime=3504"]),
+        ("1-00:00:00", ["--set-resources", *ONE_DAY], 1440, ["runtime=3507"]),
     ],
 )
 def test_a_job_that_cannot_resume_gets_its_time_or_a_remedy(

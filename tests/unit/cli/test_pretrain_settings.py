@@ -15,7 +15,14 @@ from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.pretrain_hours import Fitting
 from pipelines.cli.pretrain_inputs import find_inputs
 from pipelines.cli.pretrain_schedules import MIN_EPOCHS, trainings_of
-from pipelines.cli.pretrain_settings import FLIP, SettingsFile, fitted, for_few_videos, read_file
+from pipelines.cli.pretrain_settings import (
+    FLIP,
+    SettingsFile,
+    fitted,
+    for_few_videos,
+    read_file,
+    with_finished_seeds,
+)
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError
 from pipelines.runner import launch
@@ -424,8 +431,8 @@ def test_hours_scale_the_schedules_by_a_pilot_and_a_second_run_keeps_them(monkey
     def fit(hours, step_seconds, begins=False):
         monkeypatch.setattr(Fitting, "_time_pilot", lambda *_: step_seconds)
         file = read_file(VIDEOS, method, None, "").with_time_budget(method, {"hours": hours})
-        budget = Fitting(file, method, 900, 40).budget([], step_seconds and print)
-        (file := fitted(file.with_time_budget(method, budget), 900, 40)).save()
+        scale = Fitting(file, method, 900, 40).scale([], step_seconds and print)
+        (file := fitted(file.with_time_budget(method, {"scale": scale}), 900, 40)).save()
         if begins:
             model = file.models(method)[-1]
             write_text(model.with_name("steps.csv"), "step")
@@ -441,6 +448,8 @@ def test_hours_scale_the_schedules_by_a_pilot_and_a_second_run_keeps_them(monkey
     assert fit(40, None) == pytest.approx(40 * 36_000, rel=0.02)
     assert (slower := fit(40, 0.4, begins=True)) == pytest.approx(10 * 36_000, rel=0.03)
     assert fit(20, None) == pytest.approx(20 * 36_000, rel=0.02)
+    first.path.unlink()
+    after_a_run(method, 900, "gpu", Path("clips"))
     assert fit(40, None) == fit(40, 0.2) == slower
     with pytest.raises(ConfigError, match=r"at least 0\.[23]"):
         fit(0.1, 0.1)
@@ -462,8 +471,17 @@ def test_a_shortened_schedule_has_room_for_the_users_warmup():
 
 @pytest.mark.slow
 def test_only_finished_networks_of_several_seeds_keep_a_pretraining_for_each():
-    write_text(Path(f"results/pretraining/0123456789ab/mosi/{NAME}.all/seed1/model.pt"), "")
+    def pretraining_seed(method, preset):
+        file = with_finished_seeds(after_a_run(method, 900, preset), method)
+        file.save()
+        return file.resolved()[0]["pretraining_seed"]
 
-    files = (read_file(VIDEOS, method, Path("clips"), "") for method in ("mosi", "modist"))
+    Path("clips/annotations.csv").write_text("video,label,split1\na/w/1.mp4,a,train\n")
+    file = after_a_run("mosi", 900, "smoke", Path("clips"))
+    for seed in (1, 2):
+        seeded = file.changed({"targets": {NAME: {"pretraining_seed": seed}}})
+        write_text(seeded.models("mosi")[0], "")
 
-    assert [file.resolved()[0]["pretraining_seed"] for file in files] == [None, 0]
+    runs = ("modist", ""), ("mosi", ""), ("mosi", "gpu")
+
+    assert [pretraining_seed(*run) for run in runs] == [0, None, 0]

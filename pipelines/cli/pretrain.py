@@ -173,7 +173,7 @@ def _fit_schedules(file: SettingsFile, sizes: Sizes, args: argparse.Namespace) -
     from pipelines.cli.pretrain_hours import Fitting
     from pipelines.cli.pretrain_notices import check_lengths
     from pipelines.cli.pretrain_schedules import trainings_of
-    from pipelines.cli.pretrain_settings import fitted, with_finished_seeds
+    from pipelines.cli.pretrain_settings import fitted
 
     def make(model: Path, settings: Path) -> None:
         _make([model], settings, args)
@@ -192,7 +192,6 @@ def _fit_schedules(file: SettingsFile, sizes: Sizes, args: argparse.Namespace) -
     for training in trainings:
         log.info("  %s", training.describe(sizes.num_frames))
     check_lengths(trainings)
-    fitted_file = with_finished_seeds(fitted_file, method)
     fitted_file.save()
     return fitted_file
 
@@ -221,7 +220,8 @@ def _describe(file: SettingsFile, method: str, are_photos: bool) -> Iterator[str
             )
     if file.is_scored:
         root = file.values["datasets"][target["dataset"]]["root"]
-        yield f"The score on {root} fine-tunes with {plural(len(target['seeds']), 'seed')}"
+        work = "pretrains and fine-tunes" if target["pretraining_seed"] is None else "fine-tunes"
+        yield f"The score on {root} {work} with {plural(len(target['seeds']), 'seed')}"
     if keys := unread_edits(file, method):
         yield f"No job of this run reads {', '.join(keys)}"
 

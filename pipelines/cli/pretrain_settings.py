@@ -188,9 +188,7 @@ def read_file(
         file = _with_files(file, sorted(videos.files.values()))
     if labelled:
         file = _with_labels(file, labelled)
-    if file.is_scored:
-        file = _with_one_pretraining(_with_leaderboard(file, method))
-    return _with_fitted_preset(file)
+    return _with_fitted_preset(_with_leaderboard(file, method) if file.is_scored else file)
 
 
 def _with_files(file: SettingsFile, files: list[str]) -> SettingsFile:
@@ -204,27 +202,6 @@ def _with_files(file: SettingsFile, files: list[str]) -> SettingsFile:
 
 def _digest(files: list[str]) -> str:
     return digest_of(canonical(files).encode())[:16]
-
-
-def _with_one_pretraining(file: SettingsFile) -> SettingsFile:
-    if "pretraining_seed" in file.values["targets"][file.name]:
-        return file
-    first = file.resolved()[0]["seeds"][0]
-    return file.changed({"targets": {file.name: {"pretraining_seed": first}}})
-
-
-def with_finished_seeds(file: SettingsFile, method: str) -> SettingsFile:
-    """Score each seed's own network, if all of them are finished with these settings."""
-    first, *others = (target := file.resolved()[0])["seeds"]
-    if not others or target["pretraining_seed"] != first:
-        return file
-    for seed in others:
-        seeded = file.changed({"targets": {file.name: {"pretraining_seed": seed}}})
-        if not seeded.models(method)[0].exists():
-            return file
-    values = deepcopy(file.values)
-    values["targets"][file.name].pop("pretraining_seed")
-    return SettingsFile(file.name, values)
 
 
 def new_file(name: str, dataset: Section, preset: str = DEFAULT_PRESET) -> SettingsFile:
@@ -242,9 +219,10 @@ def new_file(name: str, dataset: Section, preset: str = DEFAULT_PRESET) -> Setti
 
 def _with_preset(file: SettingsFile, preset: str) -> SettingsFile:
     name = file.name
-    is_kept = file.values.get("presets", {}).get(name, {}).get("base") == preset
-    base = preset if is_kept else PRETRAINING_PRESETS.get(preset, preset)
-    return file.changed({"presets": {name: {"base": base}}, "targets": {name: {"preset": name}}})
+    former = file.values.get("presets", {}).get(name, {}).get("base")
+    base = preset if former == preset else PRETRAINING_PRESETS.get(preset, preset)
+    target = {"preset": name} | ({} if base == former else {"fits_clusters": True})
+    return file.changed({"presets": {name: {"base": base}}, "targets": {name: target}})
 
 
 def _with_fitted_preset(file: SettingsFile) -> SettingsFile:
@@ -301,7 +279,9 @@ def _with_labels(file: SettingsFile, folder: Path) -> SettingsFile:
     if annotated_recordings(read_dataset_options(folder)):
         options["events_as_clips"] = True
     target = {"dataset": dataset, "source": [name], "splits": ["split1"]}
-    target["seeds"] = file.values.get("targets", {}).get(name, {}).get("seeds", SCORED_SEEDS)
+    saved = file.values.get("targets", {}).get(name, {})
+    target["seeds"] = saved.get("seeds", SCORED_SEEDS)
+    target["pretraining_seed"] = saved.get("pretraining_seed", file.resolved()[0]["seeds"][0])
     datasets = file.values["datasets"] | {dataset: options}
     # Pretrain on a subset (an entry of `views`) that excludes the test clips. The subset has its
     # dataset's name, so that finished networks keep their paths, and are reused if their videos are
@@ -363,16 +343,7 @@ def fitted(file: SettingsFile, num_clips: int, num_labelled: int) -> SettingsFil
             can_flip = is_known(row.values, key) and not row.usage.disabled_by(key)
             if can_flip and flip.is_edit and not row.origin(key).is_edit:
                 changes[key] = flip.value
-    fitted_file = file.changed({"presets": {f"{file.name}_fitted": nested(changes)}})
-    return _with_clusters(fitted_file, num_clips) if file.is_for_gpu else fitted_file
-
-
-def _with_clusters(file: SettingsFile, num_clips: int) -> SettingsFile:
-    """Take the numbers of clusters from the dataset's size, unless the network is finished."""
-    changes: Section = {}
-    for method, keys in CLUSTER_KEYS.items():
-        is_exported = Path("results", f"{file.pool}_{method}").exists()
-        if not (is_exported and file.models(method)[0].exists()):
-            unset = (key for key in keys if not file.row(method).origin(key).is_edit)
+        if file.is_for_gpu and file.resolved()[0]["fits_clusters"]:
+            unset = (key for key in CLUSTER_KEYS.get(method, ()) if not row.origin(key).is_edit)
             changes |= {key: num_clusters(key, num_clips) for key in unset}
     return file.changed({"presets": {f"{file.name}_fitted": nested(changes)}})

@@ -147,10 +147,15 @@ def main():
     jobs = SleepingJobs(args.speed_up, write_datasets(args.shards), args.until_training)
     estimate = forecast.estimate_from_samples
 
-    def stored(*arguments):
-        table = estimate(*arguments)
+    def stored(groups, samples):
+        table = estimate(groups, samples)
         if not Path("hours.csv").exists():
-            table.dropna(subset="amount").to_csv("hours.csv", index=False)
+            labelled = table.assign(
+                stage=[group.rule for group in groups],
+                videos=["+".join(part.dataset for part in group.videos) for group in groups],
+                jobs=[group.num_jobs for group in groups],
+            )
+            labelled[labelled["videos"] != ""].to_csv("hours.csv", index=False)
         jobs.hours = pd.read_csv("hours.csv")
         return table
 

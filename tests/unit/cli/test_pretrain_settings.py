@@ -21,7 +21,6 @@ from pipelines.cli.pretrain_settings import (
     fitted,
     for_few_videos,
     read_file,
-    with_finished_seeds,
 )
 from pipelines.io.atomic import write_text
 from pipelines.io.errors import ConfigError
@@ -402,19 +401,17 @@ def test_the_preset_gpu_takes_its_clusters_from_the_folders_size(preset, num_cli
 
 
 @pytest.mark.slow
-def test_a_finished_network_and_the_user_keep_their_clusters(monkeypatch):
-    with monkeypatch.context() as released:
-        released.setattr("pipelines.cli.pretrain_settings.CLUSTER_KEYS", {})
-        model = after_a_run("video_la_idt", 20_000, "gpu").models("video_la_idt")[0]
-    for path in model, Path("results/videos_video_la_idt/model.pt"):
-        path.parent.mkdir(parents=True)
-        path.touch()
+def test_a_released_file_and_the_user_keep_their_clusters():
+    def clusters():
+        values = after_a_run("mosi", 20_000, "gpu").resolved()[1]["clustering"]
+        return values["kmeans"]["num_clusters"], values["vectors"]["num_clusters"]
+
+    write_released_file("gpu_pretraining")
+    assert clusters() == (32, 32)
+
+    SettingsFile.read(NAME).changed({"targets": {NAME: {"fits_clusters": True}}}).save()
     edit({"clustering.kmeans.num_clusters": 50})
-
-    file = after_a_run("video_la_idt", 20_000)
-
-    assert file.models("video_la_idt")[0] == model
-    assert file.resolved()[1]["clustering"]["kmeans"]["num_clusters"] == 50
+    assert clusters() == (50, 592)
 
 
 @pytest.mark.slow
@@ -470,18 +467,11 @@ def test_a_shortened_schedule_has_room_for_the_users_warmup():
 
 
 @pytest.mark.slow
-def test_only_finished_networks_of_several_seeds_keep_a_pretraining_for_each():
-    def pretraining_seed(method, preset):
-        file = with_finished_seeds(after_a_run(method, 900, preset), method)
-        file.save()
-        return file.resolved()[0]["pretraining_seed"]
+def test_new_labels_get_one_pretraining_and_a_saved_target_keeps_its_choice():
+    file = read_file(VIDEOS, "mosi", Path("clips"), "")
+    assert file.values["targets"][NAME].pop("pretraining_seed") == 0
+    file.save()
 
-    Path("clips/annotations.csv").write_text("video,label,split1\na/w/1.mp4,a,train\n")
-    file = after_a_run("mosi", 900, "smoke", Path("clips"))
-    for seed in (1, 2):
-        seeded = file.changed({"targets": {NAME: {"pretraining_seed": seed}}})
-        write_text(seeded.models("mosi")[0], "")
+    again = read_file(VIDEOS, "mosi", Path("clips"), "")
 
-    runs = ("modist", ""), ("mosi", ""), ("mosi", "gpu")
-
-    assert [pretraining_seed(*run) for run in runs] == [0, None, 0]
+    assert again.resolved()[0]["pretraining_seed"] is None

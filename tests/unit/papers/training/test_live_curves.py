@@ -40,7 +40,7 @@ def test_a_resumed_training_has_each_step_once(tmp_path):
         curves.add_step(3, {"loss": 1.0, "learning_rate": 0.5})
 
     lines = (tmp_path / "steps.csv").read_text().split()
-    assert lines[1:] == ["1,8,0.5,,,", "2,8,0.5,,,", "3,1,0.5,,,"]
+    assert lines[1:] == ["1,8,0.5,,,,", "2,8,0.5,,,,", "3,1,0.5,,,,"]
     assert scalars(tmp_path) == {"loss": [(2, 1.5)], "step_loss": [(1, 8), (2, 8), (3, 1)]}
 
 
@@ -50,5 +50,5 @@ def test_the_steps_of_release_010_get_the_new_columns(tmp_path):
     with LiveCurves(tmp_path, has_tensorboard=True) as curves:
         curves.add_step(2, {"loss": 1.0, "data_wait": 0.25})
 
-    assert (tmp_path / "steps.csv").read_text().split()[1:] == ["1,8,0.5,,,", "2,1,,,0.25,"]
+    assert (tmp_path / "steps.csv").read_text().split()[1:] == ["1,8,0.5,,,,", "2,1,,,0.25,,"]
     assert scalars(tmp_path)["step_data_wait"] == [(2, 0.25)]

@@ -9,7 +9,8 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from pipelines.runner.costs.work import HALF_PRECISION, Jobs, TypicalVideo, Volume
+from pipelines.runner.costs.work import HALF_PRECISION, Jobs, Volume
+from pipelines.runner.plan.headers import TypicalVideo
 
 MEASURED = Path(__file__).with_name("measured_throughputs.csv")
 # Measurements by (work, variant, device). The variant is a network or method, or "" if there is

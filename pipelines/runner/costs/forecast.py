@@ -41,11 +41,10 @@ from pipelines.runner.costs.work import (
     TYPICAL_VIDEOS,
     Clustering,
     Preprocessing,
-    TypicalVideo,
 )
 from pipelines.runner.plan.datasets import STUDENT_SUBSETS
 from pipelines.runner.plan.events import source_of
-from pipelines.runner.plan.headers import NUM_SAMPLED, read_headers
+from pipelines.runner.plan.headers import NUM_SAMPLED, TypicalVideo, read_headers
 from pipelines.runner.plan.job import Job
 from pipelines.runner.plan.plan import Plan
 from pipelines.settings.checks import converted

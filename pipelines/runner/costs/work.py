@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import chain, groupby, pairwise
 from typing import NamedTuple
 
+from pipelines.runner.plan.headers import TypicalVideo
 from pipelines.settings.clips import ClipConfig, FramesConfig
 from pipelines.settings.motion import (
     HOG_HEIGHT_PX,
@@ -26,20 +27,6 @@ LARGE_FRAME_PX = 240
 MEASURED_HOG_MP = 480 * 360 / 1e6
 # Time of tracking with an affine or no camera model, relative to that with a homography.
 EFFORT_WITHOUT_HOMOGRAPHY = 0.57
-
-
-class TypicalVideo(NamedTuple):
-    """Assumed length and size of the videos of a dataset that has not been probed."""
-
-    num_frames: int
-    fps: float
-    height: int
-    width: int
-
-    @property
-    def duration_seconds(self) -> float:
-        return self.num_frames / self.fps
-
 
 # Typical video by dataset adapter. Kinetics has the size to which it is usually converted.
 TYPICAL_VIDEOS = {

@@ -3,13 +3,26 @@
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from pipelines.io.errors import PipelineError
-from pipelines.runner.costs.work import TypicalVideo
 from pipelines.video.datasets.manifest import Video
 from pipelines.video.segments import frames_of
 
 NUM_SAMPLED = 16
+
+
+class TypicalVideo(NamedTuple):
+    """Assumed length and size of the videos of a dataset that has not been probed."""
+
+    num_frames: int
+    fps: float
+    height: int
+    width: int
+
+    @property
+    def duration_seconds(self) -> float:
+        return self.num_frames / self.fps
 
 
 def read_headers(root: str, videos: Sequence[Video], count: int) -> list[TypicalVideo]:

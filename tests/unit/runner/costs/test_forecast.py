@@ -21,10 +21,10 @@ from pipelines.runner.costs.job_time import JobTime, describe_data_wait
 from pipelines.runner.costs.loader_workers import affordable_workers, needed_workers
 from pipelines.runner.costs.planned_work import job_groups
 from pipelines.runner.costs.schedule import Demand, Resources, simulate
-from pipelines.runner.costs.work import TypicalVideo
 from pipelines.runner.plan.evaluation import finetune
 from pipelines.runner.plan.evaluation import test_model as plan_test
 from pipelines.runner.plan.flow import extract_flow
+from pipelines.runner.plan.headers import TypicalVideo
 from pipelines.runner.plan.pretraining import pretrain
 from pipelines.runner.plan.training import extract_features
 from pipelines.runner.plan.trajectories import (

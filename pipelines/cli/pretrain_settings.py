@@ -206,11 +206,11 @@ def _digest(files: list[str]) -> str:
 
 def new_file(name: str, dataset: Section, preset: str = DEFAULT_PRESET) -> SettingsFile:
     dataset = dataset | {"labels": "none", "segment_seconds": SEGMENT_SECONDS}
-    files = dataset.get("files")
+    listed = {"files_digest": _digest(dataset["files"])} if dataset.get("files") else {}
     values = {
         "datasets": {name: dataset},
         "presets": {name: {"base": "", **nested(WHOLE_FOLDER)}},
-        "targets": {name: {"files_digest": _digest(files)}} if files else {},
+        "targets": {name: {"fits_clusters": True} | listed},
         # Skipped videos never stop the run; the command lists them.
         "limits": {"max_skipped_fraction": 1.0},
     }
@@ -219,10 +219,9 @@ def new_file(name: str, dataset: Section, preset: str = DEFAULT_PRESET) -> Setti
 
 def _with_preset(file: SettingsFile, preset: str) -> SettingsFile:
     name = file.name
-    former = file.values.get("presets", {}).get(name, {}).get("base")
-    base = preset if former == preset else PRETRAINING_PRESETS.get(preset, preset)
-    target = {"preset": name} | ({} if base == former else {"fits_clusters": True})
-    return file.changed({"presets": {name: {"base": base}}, "targets": {name: target}})
+    is_kept = file.values.get("presets", {}).get(name, {}).get("base") == preset
+    base = preset if is_kept else PRETRAINING_PRESETS.get(preset, preset)
+    return file.changed({"presets": {name: {"base": base}}, "targets": {name: {"preset": name}}})
 
 
 def _with_fitted_preset(file: SettingsFile) -> SettingsFile:
@@ -281,7 +280,8 @@ def _with_labels(file: SettingsFile, folder: Path) -> SettingsFile:
     target = {"dataset": dataset, "source": [name], "splits": ["split1"]}
     saved = file.values.get("targets", {}).get(name, {})
     target["seeds"] = saved.get("seeds", SCORED_SEEDS)
-    target["pretraining_seed"] = saved.get("pretraining_seed", file.resolved()[0]["seeds"][0])
+    if "dataset" not in saved:  # A target that has been scored keeps its design.
+        target["pretraining_seed"] = saved.get("pretraining_seed", target["seeds"][0])
     datasets = file.values["datasets"] | {dataset: options}
     # Pretrain on a subset (an entry of `views`) that excludes the test clips. The subset has its
     # dataset's name, so that finished networks keep their paths, and are reused if their videos are

@@ -19,7 +19,11 @@ from tests.real_data import SHARED_DATA
 MakeVideo = Callable[..., Path]
 
 # The longest files of both suites start first, so that no worker is idle while another finishes.
-FIRST_FILES = ("tests/workflow/test_incremental.py", "tests/workflow/test_gpu.py")
+FIRST_FILES = (
+    "tests/workflow/test_incremental.py",
+    "tests/workflow/test_gpu.py",
+    "tests/contract/test_artifacts.py",
+)
 
 use_small_encoder()
 # Without cached bytecode, each of the hundreds of jobs would compile its modules again.

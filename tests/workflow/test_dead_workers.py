@@ -37,6 +37,7 @@ def is_job(process):
     return "pipelines.papers.training.finetune" in process.cmdline()
 
 
+@pytest.mark.release
 def test_a_dead_worker_and_ctrl_c_end_a_training_which_then_resumes(smoke, tmp_path):
     work, outputs = smoke.copy(tmp_path / "work"), []
     for folder in work.folder.glob("results/evaluation/*/random"):

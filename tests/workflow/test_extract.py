@@ -126,6 +126,7 @@ def test_a_table_has_made_what_the_targets_list(smoke, tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.release
 def test_an_importing_workflow_reads_the_current_shards(tmp_path, make_video):
     make_video(tmp_path / "videos/a.avi", num_frames=3)
     rules = re.search(r"```snakemake\n(.*?)```", PAGE, re.DOTALL)[1]

@@ -45,6 +45,7 @@ def probe(work, checkpoint):
     return pd.read_csv(work.folder / "results/smoke_epochs.csv")["status"].tolist()
 
 
+@pytest.mark.release
 def test_watching_a_training_changes_nothing(smoke, tmp_path, make_video, monkeypatch, capsys):
     base = recipe(schedule={"length": 40, "validate_every": 15})
     plain = replace(smoke.copy(tmp_path / "plain"), base=base)

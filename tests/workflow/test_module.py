@@ -32,6 +32,7 @@ def importing(folder, more=""):
     return Workspace(folder, REPOSITORY, {})
 
 
+@pytest.mark.release
 def test_an_importing_workflow_uses_a_result(tmp_path):
     answer = importing(tmp_path).execute(["snakemake", "--cores", "1"])
 

@@ -57,6 +57,7 @@ def running(folder, profile, *options, **variables):
         ("htcondor", ["--groups", "generate_demo=videos"]),
     ],
 )
+@pytest.mark.release
 def test_retries_stay_below_the_caps_and_the_summary_has_the_reason(tmp_path, name, options):
     stand_in = install_scheduler(tmp_path, name, "given_up")
     limits = "{max_memory_mb: 9000, max_minutes: 45, options: '-M ${memory_mb}MB $minutes'}"

@@ -76,6 +76,7 @@ def test_unlabelled_rows_of_the_table_are_screened(project):
         "results/data/mine/manifest.parquet",
     ],
 )
+@pytest.mark.release
 def test_a_selection_of_an_earlier_release_is_outdated_only_if_it_differs(project, path, was_wrong):
     work = project(["pool"])
     work.make(path)

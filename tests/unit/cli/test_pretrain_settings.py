@@ -234,6 +234,7 @@ def test_the_manuals_flip_reaches_every_recipe(method):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("method", PAPER_METHODS)
+@pytest.mark.release
 def test_an_edit_changes_the_network_or_is_refused_or_named(method):
     """`ALL_EDITS=1` tries every setting that the method reads."""
     file = after_a_run(method, 1000, labelled=Path("clips") if method == "motionfit" else None)

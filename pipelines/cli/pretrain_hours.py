@@ -27,7 +27,7 @@ from pipelines.settings.sections import nested
 
 RULES = "pretrain", "self_train"  # Their trainings are scaled.
 FOLDERS = "results/pretraining", "results/training/self_training"
-# A pilot has this share of the shortest useful schedule, and at least so many steps.
+# A pilot has this share of the shortest useful schedule, and at least this many steps.
 PILOT_SHARE, MIN_PILOT_STEPS = 0.05, 40
 # After the pilot, a run is refused only if its shortest schedules exceed its hours by this factor.
 MAX_OVERRUN = 1.2

@@ -78,7 +78,7 @@ class Training(NamedTuple):
         return self._overrides({key: values[key] for key in values if not self._is_edited(key)})
 
     def as_pilot(self, num_steps: int) -> Section:
-        """Return overrides for so many steps, or whole epochs, with one validation."""
+        """Return overrides for `num_steps` steps, in whole epochs if needed, and one validation."""
         length = math.ceil(num_steps / self._steps_per_unit)
         return self._overrides(self._resized(length) | {"validate_every": length})
 

@@ -91,7 +91,10 @@ class RunForecast:
             yield from estimate.details()
             if path := os.environ.get(FORECAST_FILE):
                 counts = Counter(job.name for job in jobs)
-                by_rule = {rule: counts[rule] * [s] for rule, s in estimate.seconds_by_rule.items()}
+                by_rule = {
+                    rule: counts[rule] * [seconds]
+                    for rule, seconds in estimate.seconds_by_rule.items()
+                }
                 write_text(Path(path), json.dumps([estimate.seconds, by_rule]))
 
     def build_plan(self, plan: Plan, target: str) -> Stage:

@@ -98,6 +98,8 @@ def test_modist_loads_a_query_and_a_key_of_frames_and_of_maps(papers):
 def test_every_paper_has_a_price_before_any_video_is_probed(papers):
     for paper in papers.values():
         samples = {name: [work.OTHER_VIDEO] for name in estimates.datasets_of(paper.jobs)}
-        table = estimates.estimate_from_samples([one for one in paper.jobs if one.work], samples)
+        table = estimates.estimate_from_samples(
+            [group for group in paper.jobs if group.work], samples
+        )
         assert table["gpu_hours"].sum() > 0
         assert table[["cpu_hours", "gpu_hours"]].notna().any(axis=1).all()

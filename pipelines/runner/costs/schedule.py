@@ -44,7 +44,9 @@ def simulate(
     jobs: Mapping[Job, Demand], seconds: Mapping[Job, float], limits: Resources
 ) -> dict[Job, Slot]:
     """Return the jobs in the order of their ends. Ready jobs start by priority, if they fit."""
-    graph = TopologicalSorter({job: [*it.dependencies, *it.awaited] for job, it in jobs.items()})
+    graph = TopologicalSorter(
+        {job: [*demand.dependencies, *demand.awaited] for job, demand in jobs.items()}
+    )
     graph.prepare()
     ready = defaultdict[tuple[float, Resources], deque[Job]](deque)
     running: list[tuple[float, int, Job, Resources, Job | None]] = []  # A heap, by end time.

@@ -86,7 +86,7 @@ def choose_shard_count(
 
 
 def _has_probed(dataset: str, num_shards: int, results: Path, num_videos: float) -> bool:
-    """Return whether the shards on disk have at least so many videos."""
+    """Return whether the shards on disk have at least `num_videos` videos."""
     paths = (results / "data" / dataset / "probed").glob(f"shard-????-of-{num_shards:04d}.parquet")
     with suppress(PipelineError):  # A damaged file is reported by the job that reads it.
         counts = itertools.accumulate(len(read_probed(path)) for path in paths)

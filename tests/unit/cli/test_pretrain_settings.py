@@ -420,11 +420,13 @@ def test_hours_scale_the_schedules_by_a_pilot_and_a_second_run_keeps_them(monkey
     method = "motionfit"
 
     def forecast(options):  # 0.1 s for a step, and 600 s for the rest.
-        num_steps = sum(one.min_steps for one in pretrainings(first))
+        num_steps = sum(training.min_steps for training in pretrainings(first))
         return 600 + 0.1 * num_steps, {"pretrain": [0.1 * num_steps] * num_networks}
 
     def pretrainings(file):
-        return [one for one in trainings(file, method, 900) if "teacher" not in one.key]
+        return [
+            training for training in trainings(file, method, 900) if "teacher" not in training.key
+        ]
 
     def fit(hours, step_seconds, begins=False):
         monkeypatch.setattr(Fitting, "_time_pilot", lambda *_: step_seconds)
@@ -437,7 +439,7 @@ def test_hours_scale_the_schedules_by_a_pilot_and_a_second_run_keeps_them(monkey
             plan = file.plan()
             export_network(plan, file.pool, method)
             write_text((stage := stage_of(plan, str(model))).path, stage.text())
-        return sum(one.num_steps for one in pretrainings(file))
+        return sum(training.num_steps for training in pretrainings(file))
 
     Path("clips/annotations.csv").write_text("video,label,split1\na/w/1.mp4,a,train\n")
     first, num_networks = after_a_run(method, 900, "gpu", Path("clips")), 1

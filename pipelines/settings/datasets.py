@@ -8,7 +8,7 @@ from typing import Annotated, Literal, NamedTuple, get_args
 from msgspec import Meta
 
 from pipelines.io.errors import ConfigError
-from pipelines.settings.values import Config, Count, Former, Positive, Share, SplitName
+from pipelines.settings.values import MAX_SHARDS, Config, Count, Former, Positive, Share, SplitName
 
 Number = Annotated[int, Meta(ge=0)]
 EvenPx = Annotated[int, Meta(ge=16, multiple_of=2)]
@@ -79,7 +79,7 @@ class DatasetOptions(Config, kw_only=True):
     # Number of extraction jobs; null derives it from the number and length of the videos. Videos
     # are assigned to shards by a hash of their id, so adding videos affects only their shards.
     # Changing the number repeats all extraction, so the workflow asks you to confirm it first.
-    num_shards: Annotated[int, Meta(ge=1, le=9999)] | None = None
+    num_shards: Annotated[int, Meta(ge=1, le=MAX_SHARDS)] | None = None
     # Classes to use: a list of names, or a number N for the first N in alphabetical order; null
     # means all. Unlabelled videos are always used.
     classes: Annotated[

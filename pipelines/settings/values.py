@@ -47,6 +47,7 @@ MAX_SKIPPED_FRACTION = 0.05
 # Even a small dataset may have this many shards, since empty shards cost little and leave room for
 # more videos.
 FEW_SHARDS = 16
+MAX_SHARDS = 9999  # Shard names have four digits.
 
 Modality = Literal["flow", "rgb"]
 LooksPrecision = Literal["int8", "float32"]

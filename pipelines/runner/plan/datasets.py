@@ -33,7 +33,7 @@ from pipelines.settings.load import Settings
 from pipelines.settings.methods import MAX_STUDENT_CLIPS
 from pipelines.settings.sections import Section
 from pipelines.settings.training import LabelsConfig
-from pipelines.settings.values import FEW_SHARDS
+from pipelines.settings.values import FEW_SHARDS, MAX_SHARDS
 from pipelines.video.datasets.class_subsets import excluded_classes, subset_advice
 from pipelines.video.datasets.edited_files import find_edits, mark_edited, read_edits, write_edits
 from pipelines.video.datasets.kinetics import describe_unlisted
@@ -49,7 +49,7 @@ log = logging.getLogger(__name__)
 # A shard is about ten minutes of work. Small datasets get smaller shards, to keep all cores busy.
 VIDEOS_PER_SHARD, SECONDS_PER_SHARD = 500, 5000
 VIDEOS_PER_SMALL_SHARD = 100
-NUM_CORES, MAX_SHARDS = 8, 9999  # Shard names have four digits.
+NUM_CORES = 8
 # A dataset is resharded when it has grown by this factor, as after a first try on a few videos.
 MAX_GROWTH = 4
 

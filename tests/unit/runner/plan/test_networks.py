@@ -75,7 +75,7 @@ def test_published_weights_keep_their_stride(make_plan, backbone):
         ({"length": 30, "drops": [20, 40]}, [20, 40], 1),
     ],
 )
-def test_only_built_in_drops_shrink_with_a_schedule(
+def test_only_inherited_drops_shrink_with_a_schedule(
     make_plan, caplog, schedule, drops, num_warnings
 ):
     plan = make_plan(presets={"paper": {"evaluation": {"finetuning": {"schedule": schedule}}}})
@@ -85,6 +85,22 @@ def test_only_built_in_drops_shrink_with_a_schedule(
         assert [*recipe["schedule"]["drops"]] == drops
 
     assert len(caplog.records) == num_warnings
+
+
+@pytest.mark.parametrize(("length", "drops"), [(20, [10, 15]), (31, [20, 30])])
+def test_the_users_drops_shrink_in_a_shorter_preset(make_plan, length, drops):
+    def with_schedule(**schedule):
+        return {"training": {"common": {"schedule": schedule}}}
+
+    plan = make_plan(
+        presets={
+            "long": {"base": "paper", **with_schedule(length=40, drops=[20, 30])},
+            "short": {"base": "long", **with_schedule(length=length)},
+        }
+    )
+
+    assert [*plan.setting("short", "evaluation.methods.random.schedule.drops")] == drops
+    assert [*plan.setting("long", "evaluation.methods.random.schedule.drops")] == [20, 30]
 
 
 @pytest.mark.parametrize(("length", "drops"), [(60, [20, 30, 40]), (100, [40, 60, 80])])

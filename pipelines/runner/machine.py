@@ -57,6 +57,7 @@ def job_environment(settings: Settings, root: Path) -> dict[str, str]:
         "PIPELINE_SYNC_BATCH_NORM": compute["sync_batch_norm"],
         "PIPELINE_COMPILE_NETWORKS": compute["compile_networks"],
         "PIPELINE_MAX_SKIPPED_FRACTION": settings.limits["max_skipped_fraction"],
+        "PIPELINE_MAX_FROZEN_STEPS": settings.limits["max_frozen_steps"],
         # By default glibc returns freed tensors to the system at every step. Training is up to
         # 1.5 times faster if it doesn't.
         "MALLOC_MMAP_THRESHOLD_": 32 << 20,

@@ -103,12 +103,6 @@ def warn_of_objective(task: OwnTask, loss: Tensor, reference: str) -> None:
     backbone, code = task.model.backbone, code_loading.allowed[reference]
     if not loss.isfinite():
         log.warning("%s: the loss on random clips is %s", reference, loss.item())
-    if all(weight.grad is None for weight in backbone.parameters()):
-        log.warning(
-            f"{reference}: in the first step, no gradient reaches the backbone, the only part that "
-            "is saved. Unless that is intended, as in a warm-up, stop the run and check for "
-            "detach(), no_grad() and copies of the backbone"
-        )
     if isinstance(backbone, OwnBackbone) and (match := _BY_NAME.search(code.files[code.path])):
         text = "%s: the names of backbone.%s() start with `network.`; call it on backbone.network"
         log.warning(text, reference, match[1])

@@ -5,12 +5,11 @@ import sys
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
-from inspect import unwrap
 from pathlib import Path
 
 import msgspec
 import torch
-from torch import Tensor, nn
+from torch import Tensor
 
 from pipelines.features.clips.augment import on_device
 from pipelines.features.flow.edge_store import MAP_KINDS
@@ -28,7 +27,7 @@ from pipelines.models.recomputation import recompute_activations
 from pipelines.papers.evaluation import trial_findings as findings
 from pipelines.papers.evaluation.retrieve import check_map, pool_map
 from pipelines.papers.pretraining.import_weights import load_file
-from pipelines.papers.pretraining.pretrain_own import OwnTask
+from pipelines.papers.pretraining.pretrain_own import GRADIENT_ADVICE, OwnTask, max_frozen_steps
 from pipelines.papers.training import distributed
 from pipelines.papers.training.fitting import Fit, choose_fit
 from pipelines.papers.training.monitors import weight_change
@@ -50,7 +49,6 @@ from pipelines.settings.training import RecipeConfig
 MAX_PIXELS = 3_000_000
 # An objective may reach the backbone in only some steps, chosen at random.
 NUM_GRADIENT_STEPS = 8
-_OPAQUE_STATE = re.compile(r"<generator | object at 0x|<locals>")  # A repr that may hide a counter.
 _NEEDS_GPU = re.compile(r"CUDA|NVIDIA|GPU")
 
 
@@ -182,29 +180,20 @@ def _try_training(
 
 
 def _check_gradient(task: OwnTask, batch: Batch, recipe: RecipeConfig, reference: str) -> None:
-    """Refuse a backbone without a gradient, unless a warm-up or moving average may train it."""
+    """Refuse a backbone without a gradient. Hooks are judged by `OwnTask.reason_to_stop`."""
     weights = [weight for weight in task.model.backbone.parameters() if weight.requires_grad]
     has_hook = any(hasattr(task.objective, hook) for hook in ("before_step", "after_step"))
-    if has_hook or not weights or any(weight.grad is not None for weight in weights):
+    if has_hook or max_frozen_steps() or not weights or any(w.grad is not None for w in weights):
         return
     torch.optim.SGD(task.parameters(), lr=0.01).step()  # A moving average then has to follow.
-    state, change = _state(task.objective), weight_change(task.model.backbone)
+    change = weight_change(task.model.backbone)
     for step in range(1, NUM_GRADIENT_STEPS):
         _take_step(task, batch, recipe, Fit(), step)
-    is_trained = change(task) or any(weight.grad is not None for weight in weights)
-    if not is_trained and _state(task.objective) == state and not _OPAQUE_STATE.search(state):
+    if not change(task) and all(weight.grad is None for weight in weights):
         raise ConfigError(
-            f"{reference}: no gradient reaches the backbone, the only part that is saved; check "
-            "for detach(), no_grad() and copies of it. To freeze it on purpose, call "
-            "backbone.requires_grad_(False). If it is trained in later steps, define before_step"
+            f"{reference}: no gradient reaches the backbone, the only part that is saved; "
+            + GRADIENT_ADVICE
         )
-
-
-def _state(objective: nn.Module) -> str:
-    """Describe whatever may count steps: attributes, buffers, class and global variables."""
-    layers = (layer for layer in objective.modules() if not hasattr(layer, "running_mean"))
-    scopes = *map(vars, [*layers, type(objective)]), unwrap(type(objective).forward).__globals__
-    return repr([scope[name] for scope in scopes for name in scope if not name.startswith("__")])
 
 
 def _take_step(task: Task, batch: Batch, recipe: RecipeConfig, fit: Fit, step: int = 0) -> Tensor:

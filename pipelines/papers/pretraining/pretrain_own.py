@@ -1,7 +1,9 @@
 """Command: pretrain with a user's objective; docs/own_code.md describes its interface."""
 
 import functools
+import os
 import random
+from collections.abc import Mapping
 from dataclasses import replace
 from numbers import Real
 
@@ -16,6 +18,7 @@ from pipelines.models.memory import NoEstimateError, Pass, peak_bytes
 from pipelines.papers.pretraining import method
 from pipelines.papers.training.distributed import num_processes, rank
 from pipelines.papers.training.engine import MICRO_BATCHES
+from pipelines.papers.training.history_remarks import MIN_STEPS, UNCHANGED
 from pipelines.papers.training.monitors import weight_change
 from pipelines.papers.training.tasks import Batch, Task, videos_of
 from pipelines.papers.training.trainer import Training
@@ -28,12 +31,22 @@ RESERVED = {"step", "num_steps", "learning_rate", "validation_score", MICRO_BATC
 # Heads with fewer outputs are not checked for collapse, since they may be regressions.
 MIN_EMBEDDING_SIZE = 8
 HEAD_LAYERS = (nn.Linear, nn.Conv1d, nn.Conv2d, nn.Conv3d)
+GRADIENT_ADVICE = (
+    "check for detach(), no_grad() and copies of it. For a warm-up, set limits.max_frozen_steps "
+    "to its length. To freeze the backbone on purpose, call backbone.requires_grad_(False)"
+)
+
+
+def max_frozen_steps() -> int:
+    """Return the setting limits.max_frozen_steps."""
+    return int(os.environ.get("PIPELINE_MAX_FROZEN_STEPS", "0"))
 
 
 class OwnTask(Task):
     """A `Task` that wraps a user's objective: an `nn.Module` with `forward` and optional hooks."""
 
     may_release_weights = scores_single_videos = True
+    _is_frozen = False  # Whether the backbone was frozen when the last step began.
 
     def __init__(self, model: Classifier, recipe: OwnRecipe, seed: int) -> None:
         super().__init__()
@@ -83,11 +96,19 @@ class OwnTask(Task):
         _seed_other_libraries(self._seed, step, rank())
         if hasattr(self.objective, "before_step"):
             self.objective.before_step(step)
+        self._is_frozen = not any(weight.requires_grad for weight in self.model.parameters())
 
     @torch.no_grad()
     def after_step(self) -> None:
         if hasattr(self.objective, "after_step"):
             self.objective.after_step()
+
+    def reason_to_stop(self, row: Mapping[str, float], is_last: bool) -> str:
+        step = int(row["step"])
+        is_due = step >= MIN_STEPS and (is_last or step > max_frozen_steps())
+        if not is_due or self._is_frozen or row.get("backbone_change") != 0:
+            return ""
+        return f"{step} steps {UNCHANGED}, and only the backbone is saved; {GRADIENT_ADVICE}"
 
     def projection_heads(self) -> list[nn.Module]:
         """Return the modules to monitor for collapse: the backbone and each head's last layer."""

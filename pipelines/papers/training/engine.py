@@ -25,8 +25,8 @@ from torch.utils.data import default_collate
 
 from pipelines.features.clips.augment import on_device
 from pipelines.features.clips.inference import full_batch_size
-from pipelines.io.atomic import write_bytes
-from pipelines.io.errors import PipelineError, raise_machine_error
+from pipelines.io.atomic import atomic_path, rename
+from pipelines.io.errors import ConfigError, PipelineError, raise_machine_error
 from pipelines.io.file_identity import digest_of, size_and_time
 from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED, Progress
 from pipelines.io.upgrade.checkpoints import FORMAT, adopt_folder, upgrade_state
@@ -64,7 +64,7 @@ log = logging.getLogger(__name__)
 
 
 class CheckpointFolder:
-    """Checkpoint of one run, written atomically and removed once the model is saved."""
+    """Checkpoints of one run, written atomically and removed once the model is saved."""
 
     def __init__(
         self, root: Path, identity: Mapping[str, str], inputs: Sequence[Path], content: str = ""
@@ -80,32 +80,34 @@ class CheckpointFolder:
             text += ":".join(map(str, [path, *size_and_time(path)])) + ";"
         self.folder = root / digest_of(text.encode())[:16]
         adopt_folder(self.folder, identity["code"], text)
-        self.path = self.folder / "last.pt"
+        self.path, self._previous = self.folder / "last.pt", self.folder / "previous.pt"
 
     def load(self) -> dict[str, Any] | None:
-        """Load the last checkpoint, or return None if there is none.
+        """Load the last readable checkpoint, or return None if there is none.
 
-        A corrupt checkpoint is renamed to ``last.pt.damaged`` with a warning, and training starts
-        from scratch. System errors, such as I/O errors, are raised and leave the file in place.
+        A corrupt checkpoint gets the suffix ``.damaged``, with a warning. System errors, such as
+        I/O errors, are raised and leave the file in place.
         """
-        if not self.path.exists():
-            return None
-        try:
-            return _parsed(self.path.read_bytes())
-        except Exception as error:  # noqa: BLE001 - a corrupt file can raise anything
-            raise_machine_error(error, self.path)
-            aside = self.path.with_name(f"{self.path.name}.damaged")
-            self.path.replace(aside)
-            log.warning(
-                f"{self.path} cannot be read ({error}): training starts from scratch; the file "
-                f"was renamed to {aside.name}"
-            )
-            return None
+        for path in filter(Path.exists, (self.path, self._previous)):
+            try:
+                return _parsed(path.read_bytes())
+            except Exception as error:  # noqa: BLE001 - a corrupt file can raise anything
+                raise_machine_error(error, path)
+                aside = path.replace(path.with_name(f"{path.name}.damaged"))
+                log.warning(
+                    f"{path} cannot be read ({error}), so its steps are repeated; the file was "
+                    f"renamed to {aside.name}"
+                )
+        return None
 
     def save(self, state: Mapping[str, Any]) -> None:
+        """Write a checkpoint, and keep the one before in case this one gets damaged."""
         buffer = io.BytesIO()
         torch.save(dict(state), buffer)
-        write_bytes(self.path, buffer.getvalue())
+        with atomic_path(self.path) as unfinished:
+            unfinished.write_bytes(buffer.getvalue())
+            if self.path.exists():
+                rename(self.path, self._previous)
 
     def clear(self) -> None:
         shutil.rmtree(self.folder, ignore_errors=True)
@@ -325,6 +327,7 @@ def train(
             if is_last:
                 inputs.close()  # End the loader's workers.
 
+            problem = ""
             if is_validated:
                 row = run.means() | feature_health(features[-run.num_micro_batches :])
                 row |= head_health(embeddings) | _validation(run, measures, device)
@@ -333,14 +336,21 @@ def train(
                 summary = " ".join(f"{name} {v:.4g}" for name, v in logged if name != "step")
                 log.info("step %d of %d: %s", run.step, num_steps, summary)
                 report(row)
+                problem = task.reason_to_stop(row, is_last)
 
-            if not is_last and time.monotonic() - saved >= checkpoint_seconds:
-                if rank() == 0:
-                    checkpoints.save(run.state())
-                    log.info("%s %d", CHECKPOINT_SAVED, run.step)
+            if not is_last and (problem or time.monotonic() - saved >= checkpoint_seconds):
+                _save(run, checkpoints)
                 saved = time.monotonic()
+            if problem:
+                raise ConfigError(problem)
             progress.reach(run.step)
             diagnostics.restart()
+
+
+def _save(run: Run, checkpoints: CheckpointFolder) -> None:
+    if rank() == 0:
+        checkpoints.save(run.state())
+        log.info("%s %d", CHECKPOINT_SAVED, run.step)
 
 
 def _validation(

@@ -93,6 +93,10 @@ class Task(nn.Module):
         With gradient accumulation, one step spans several calls of `forward`.
         """
 
+    def reason_to_stop(self, row: Mapping[str, float], is_last: bool) -> str:
+        """Return why the training is futile, given its latest history row, or ""."""
+        return ""
+
     def after_step(self) -> None:
         """Update momentum encoders or memory banks after the optimiser step.
 

@@ -47,7 +47,7 @@ from pipelines.papers.training.engine import (
     train,
 )
 from pipelines.papers.training.fitting import Fit, choose_fit
-from pipelines.papers.training.history_remarks import COLLAPSED, NO_LOSS, UNCHANGED, failure
+from pipelines.papers.training.history_remarks import COLLAPSED, NO_LOSS, failure
 from pipelines.papers.training.history_store import write_history
 from pipelines.papers.training.live_curves import TENSORBOARD, LiveCurves
 from pipelines.papers.training.optimizer import build_optimizer, in_steps, shares_by_depth
@@ -202,7 +202,6 @@ def _train(
             partial(report_step, curves) if curves else None,
             kept_paths,
         )
-        _check_backbone_changed(run, args)
         if training.precise_bn_batches:
             recompute_statistics(run, training.batches, training.precise_bn_batches, device())
         if distributed.rank() == 0:
@@ -253,17 +252,6 @@ def _check(recipe: RecipeConfig, training: Training) -> None:
         raise ConfigError(
             f"batch_size is {recipe.batch_size}, fewer than the {distributed.num_processes()} "
             "processes; it is the total over all processes, so raise it or use fewer processes"
-        )
-
-
-def _check_backbone_changed(run: Run, args: TrainingArguments) -> None:
-    """Refuse to save an untrained backbone. Only the end tells: a warm-up may have any length."""
-    is_frozen = not any(weight.requires_grad for weight in run.task.model.parameters())
-    if args.is_pretraining and not is_frozen and failure(pd.DataFrame(run.history)) == UNCHANGED:
-        raise ConfigError(
-            f"{run.step} steps {UNCHANGED}, so it is not saved; check for detach(), no_grad(), "
-            "copies of the backbone, and a warm-up that outlasts the schedule. To freeze it on "
-            "purpose, call backbone.requires_grad_(False)"
         )
 
 

@@ -127,9 +127,9 @@ class Flow(torch.nn.Module):
 """
 
 
-def long_history(train, text, length=80):
+def long_history(train, text, length=80, validate_every=80):
     # After 40 steps, rounding decides whether a collapsing head is below the limit.
-    schedule = {"unit": "steps", "length": length, "drops": [], "validate_every": 80}
+    schedule = {"unit": "steps", "length": length, "drops": [], "validate_every": validate_every}
     optimizer = RECIPE["optimizer"] | {"learning_rate": 1.0}
     model = train(text, schedule=RECIPE["schedule"] | schedule, optimizer=optimizer)
     return read_history(model.with_name("history.parquet"))
@@ -173,6 +173,38 @@ def test_an_untrained_backbone_is_not_saved(train, tmp_path, text):
         long_history(train, text, MIN_STEPS)
 
     assert not [*tmp_path.rglob("model.pt")]
+
+
+LATE_HOOK = f"""{WARM_UP.replace("self.count += 1", "")}
+    def before_step(self, step):
+        self.count = step - 10
+"""
+RELEASED_AT_VALIDATION = f"""{FROZEN}
+    def after_step(self):
+        self.backbone.requires_grad_(self.count >= {MIN_STEPS})
+"""
+
+
+@pytest.mark.slow
+def test_an_unchanged_backbone_stops_early_and_resumes_once_the_warm_up_is_declared(
+    train, monkeypatch, caplog
+):
+    caplog.set_level("INFO")
+    with pytest.raises(ConfigError, match=f"^{MIN_STEPS} steps"):
+        long_history(train, LATE_HOOK, 30, 5)
+    monkeypatch.setenv("PIPELINE_MAX_FROZEN_STEPS", "26")
+
+    history = long_history(train, LATE_HOOK, 30, 5)
+
+    assert f"{RESUMED} {MIN_STEPS} of 30" in caplog.text
+    assert history["backbone_change"].iloc[-1] > 0
+
+
+@pytest.mark.slow
+def test_a_backbone_that_was_frozen_until_a_validation_trains_on(train):
+    history = long_history(train, RELEASED_AT_VALIDATION, MIN_STEPS + 2, MIN_STEPS)
+
+    assert [*history["backbone_change"].gt(0)] == [False, True]
 
 
 @pytest.mark.slow

@@ -468,7 +468,17 @@ def test_the_last_state_comes_back(folder):
     folder.save(STATE)
 
     assert_is_saved_state(folder.load())
-    assert [path.name for path in folder.folder.iterdir()] == ["last.pt"]
+    assert {path.name for path in folder.folder.iterdir()} == {"last.pt", "previous.pt"}
+
+
+@pytest.mark.parametrize("lose", [Path.unlink, lambda path: path.write_bytes(b"")])
+def test_the_state_before_replaces_a_lost_one(folder, lose):
+    for state in {**STATE, "step": 3}, STATE, {**STATE, "step": 9}:
+        folder.save(state)
+
+    lose(folder.path)
+
+    assert_is_saved_state(folder.load())
 
 
 def test_a_finished_run_leaves_nothing(folder):

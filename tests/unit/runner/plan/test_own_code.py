@@ -323,40 +323,30 @@ def detached(start, step="pass"):
     return text.replace("noise = ", f"{step}; noise = ")
 
 
+COUNTER = detached("self.n = 0", "self.n += 1")
+
+
 @pytest.mark.parametrize(
-    ("text", "verdict"),
+    ("text", "max_frozen_steps", "is_refused"),
     [
-        pytest.param(OBJECTIVE, "accepted", id="connected"),
-        pytest.param(DETACHED, "refused", id="detached"),
-        pytest.param(detached("backbone.requires_grad_(False)"), "warned", id="frozen"),
-        pytest.param(detached("self.n = 0", "self.n += 1"), "warned", id="counter"),
-        pytest.param(
-            detached("self.register_buffer('n', torch.zeros(()))", "self.n += 1"),
-            "warned",
-            id="buffer",
-        ),
-        pytest.param(detached("self.head.n = 0", "self.head.n += 1"), "warned", id="in_a_layer"),
-        pytest.param(detached("Flow.n = 0", "Flow.n += 1"), "warned", id="class_variable"),
-        pytest.param(detached("pass", "global N; N += 1") + "N = 0", "warned", id="global"),
-        pytest.param(
-            detached("self.ramp = Ramp()", "self.ramp.n += 1") + "class Ramp: n = 0",
-            "warned",
-            id="helper_object",
-        ),
-        pytest.param(COPIED, "refused", id="copy"),
-        pytest.param(MOVING_AVERAGE, "warned", id="moving_average"),
-        pytest.param(f"{DETACHED}    def before_step(self, step): pass\n", "warned", id="hook"),
+        pytest.param(OBJECTIVE, 0, False, id="connected"),
+        pytest.param(DETACHED, 0, True, id="detached"),
+        pytest.param(detached("backbone.requires_grad_(False)"), 0, False, id="frozen"),
+        pytest.param(COUNTER, 0, True, id="counter"),
+        pytest.param(COUNTER, 100, False, id="declared"),
+        pytest.param(COPIED, 0, True, id="copy"),
+        pytest.param(MOVING_AVERAGE, 0, False, id="moving_average"),
+        pytest.param(f"{DETACHED}    def before_step(self, step): pass\n", 0, False, id="hook"),
     ],
 )
-def test_an_objective_must_reach_the_backbone_unless_it_may_be_in_a_warm_up(
-    planned, caplog, text, verdict
+def test_an_objective_must_reach_the_backbone_unless_it_declares_a_warm_up(
+    planned, monkeypatch, text, max_frozen_steps, is_refused
 ):
+    monkeypatch.setenv("PIPELINE_MAX_FROZEN_STEPS", str(max_frozen_steps))
     write("flow.py", text)
     plan = planned()
     stage = plan.stages[pretrain(plan, "smoke", "mine", SOURCE, 0)]
-    refusal = pytest.raises(ConfigError, match="requires_grad_")
+    refusal = pytest.raises(ConfigError, match="max_frozen_steps")
 
-    with refusal if verdict == "refused" else nullcontext():
+    with refusal if is_refused else nullcontext():
         run_command(try_stages, trials=[{"settings": stage.settings, "code": stage.code}])
-
-    assert ("warm-up" in caplog.text) == (verdict == "warned")

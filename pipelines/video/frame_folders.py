@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.atomic import decoded
-from pipelines.io.errors import DatasetError, UnreadableVideoError, raise_machine_error
+from pipelines.io.errors import DatasetError, UnreadableVideoError, listed, raise_machine_error
 from pipelines.io.written_files import RECORDS
 
 # Minimum number of numbered JPEG files for a folder to count as a video rather than as photos.
@@ -31,29 +31,33 @@ OWNER = "videos.txt"  # A file in `IMAGE_RECORDS` with the source dataset's name
 
 _FRAME = re.compile(r"(?P<prefix>(?:[^.].*?)??)(?P<number>\d{1,18})\.jpe?g", re.IGNORECASE)
 _PNG_FRAME = re.compile(_FRAME.pattern.replace("jpe?g", "png"), re.IGNORECASE)
-# denseflow and mmaction2 write optical flow images into the same folder.
-_FLOW = re.compile(r"flow.*|[xy]_", re.IGNORECASE)
+# denseflow, mmaction2 and `motion extract` write images of motion into the same folder.
+_MOTION = re.compile(r"flow.*|[xy]_|edges_", re.IGNORECASE)
 
 
-def frame_names(names: Iterable[str], pattern: re.Pattern[str] = _FRAME) -> list[str]:
-    """Return the longest sequence of numbered JPEG files, in order; [] if it is too short.
+def frame_sequences(names: Iterable[str], pattern: re.Pattern[str] = _FRAME) -> list[list[str]]:
+    """Return the sequences of at least `MIN_FRAMES` numbered JPEG files, the longest first.
 
-    >>> frame_names(f"{kind}{n}.jpg" for kind in ("flow_x_", "img_") for n in range(3, 11))[-2:]
-    ['img_9.jpg', 'img_10.jpg']
+    >>> names = (f"{kind}{n}.jpg" for kind in ("flow_x_", "img_") for n in range(3, 11))
+    >>> [sequence[-2:] for sequence in frame_sequences(names)]
+    [['img_9.jpg', 'img_10.jpg']]
     """
-    sequences: dict[str, list[tuple[int, str]]] = defaultdict(list)
+    by_prefix: dict[str, list[tuple[int, str]]] = defaultdict(list)
     for name in names:
-        if (match := pattern.fullmatch(name)) and not _FLOW.fullmatch(match["prefix"]):
-            sequences[match["prefix"]].append((int(match["number"]), name))
-    longest = max((sequences[prefix] for prefix in sorted(sequences)), key=len, default=[])
-    return [name for _, name in sorted(longest)] if len(longest) >= MIN_FRAMES else []
+        if (match := pattern.fullmatch(name)) and not _MOTION.fullmatch(match["prefix"]):
+            by_prefix[match["prefix"]].append((int(match["number"]), name))
+    sequences = ([name for _, name in sorted(by_prefix[prefix])] for prefix in sorted(by_prefix))
+    return sorted((one for one in sequences if len(one) >= MIN_FRAMES), key=len, reverse=True)
+
+
+def _sequences_in(folder: Path, with_png: bool) -> list[list[str]]:
+    names = os.listdir(folder)  # noqa: PTH208 - faster
+    return frame_sequences(names) or (frame_sequences(names, _PNG_FRAME) if with_png else [])
 
 
 def frames_in(folder: Path, with_png: bool = False) -> list[Path]:
     """Return a folder's frames. PNG files may be masks, so they count only `with_png`."""
-    names = os.listdir(folder)  # noqa: PTH208 - faster
-    frames = frame_names(names) or (frame_names(names, _PNG_FRAME) if with_png else [])
-    return [folder / name for name in frames]
+    return [folder / name for names in _sequences_in(folder, with_png)[:1] for name in names]
 
 
 class Owner(NamedTuple):
@@ -138,11 +142,19 @@ class JoinedFrames(io.RawIOBase):
     """A seekable file object that concatenates a folder's frames, for the FFmpeg `format`."""
 
     def __init__(self, folder: Path) -> None:
-        self._folder, self._frames = folder, frames_in(folder, with_png=True)
-        if not self._frames:
+        sequences = _sequences_in(folder, with_png=True)
+        if not sequences:
             raise UnreadableVideoError(
                 "missing", f"{folder} is neither a file nor a folder of numbered JPEG frames"
             )
+        if len(sequences) > 1:
+            raise UnreadableVideoError(
+                "unreadable",
+                f"{folder}: expected the frames of one video, found {len(sequences)} sequences, "
+                f"from {listed([names[0] for names in sequences], 3)}. Move each video's frames "
+                "into a folder of its own, with names that differ only in their number",
+            )
+        self._folder, self._frames = folder, [folder / name for name in sequences[0]]
         self.format = "png_pipe" if self._frames[0].suffix.lower() == ".png" else "mjpeg"
         self.fps, self.num_frames = frame_rate(folder), len(self._frames)
         self.starts = [0, *itertools.accumulate(frame.stat().st_size for frame in self._frames)]

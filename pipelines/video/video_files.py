@@ -15,7 +15,7 @@ from pipelines.io.csv_rows import composed
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import IS_WINDOWS, absolute, relative, slashed
 from pipelines.video import simba_project
-from pipelines.video.frame_folders import RATE_FILE, frame_names, without_extracted
+from pipelines.video.frame_folders import RATE_FILE, frame_sequences, without_extracted
 
 # Paths are strings: creating Path objects for 240,000 files takes longer than listing them.
 # ruff: noqa: PTH100, PTH110, PTH111, PTH112, PTH113, PTH116, PTH117, PTH118, PTH120, PTH122, PTH208
@@ -124,7 +124,7 @@ def find_video_files(
                     has_files = True
                     yield VideoFile(file.path.removeprefix(above), is_there)
         wants_frames = medium is VIDEOS and (with_frames or not has_files)
-        if wants_frames and frame_names(file.name for file, is_video in files if not is_video):
+        if wants_frames and frame_sequences(file.name for file, is_video in files if not is_video):
             frame_folders.append(os.path.dirname(files[0][0].path))
     if with_frames or not has_files:
         paths = [path.removeprefix(above) for path in frame_folders if path != slashed(root)]

@@ -27,9 +27,6 @@ from pipelines.video.segments import frames_of
 
 STAGE = "build_manifest"
 NUM_EXAMPLES = 5  # Examples shown in the report for each kind of problem.
-# Maximum share of clips that are far longer than the dataset's clip length. A few are harmless, but
-# more suggest that the user's copy of the dataset was trimmed wrongly.
-MAX_UNTRIMMED_SHARE = 0.05
 
 
 def render_report(videos: Sequence[ProbedVideo], problems: Sequence[Problem]) -> str:
@@ -108,7 +105,8 @@ def main(args: BuildManifest) -> None:
     listing = list_videos(args.dataset, args.entry)
     videos, unusable = join_files(args, listing.videos, listing.problems)
     if clip_seconds := ADAPTERS[args.entry["adapter"]].clip_seconds:
-        check_trimmed(videos, clip_seconds)
+        videos, untrimmed = without_untrimmed(videos, clip_seconds)
+        unusable += untrimmed
     problems = [*listing.problems, *unusable, *find_duplicates(videos)]
     stamp = args.stamp()
     write_problems(args.problems, problems, stamp)
@@ -120,16 +118,23 @@ def main(args: BuildManifest) -> None:
         log.warning("%s", line)
 
 
-def check_trimmed(videos: Sequence[ProbedVideo], clip_seconds: float) -> None:
-    """Refuse untrimmed videos in a dataset of clips. Slightly longer clips are accepted."""
-    longer = [video for video in videos if video.duration_seconds > 2 * clip_seconds + 1]
-    if len(longer) > MAX_UNTRIMMED_SHARE * len(videos):
-        raise DatasetError(
-            f"expected clips of {clip_seconds:g} s, found {len(longer):,} far longer ones, such as "
-            f"{longer[0].path} with {longer[0].duration_seconds:.0f} s. Trim them to the annotated "
-            "seconds, or correct the fps.txt of folders of frames. For videos of your own, use the "
-            "adapter csv"
-        )
+def without_untrimmed(
+    videos: Sequence[ProbedVideo], clip_seconds: float
+) -> tuple[list[ProbedVideo], list[Problem]]:
+    """Skip the far longer videos of a dataset of clips: their label holds for only a part."""
+    clips, untrimmed = [], []
+    for video in videos:
+        if video.duration_seconds <= 2 * clip_seconds + 1:
+            clips.append(video)
+        else:
+            detail = f"expected {clip_seconds:g} s, found {video.duration_seconds:.0f} s"
+            untrimmed.append(Problem(video.video_id, STAGE, "untrimmed", f"{video.path}: {detail}"))
+    advice = (
+        "Trim them to the annotated seconds, or correct the fps.txt of folders of frames. For "
+        "videos of your own, use the adapter csv"
+    )
+    check_skipped_share(untrimmed, len(clips), least=1, advice=advice)
+    return clips, untrimmed
 
 
 def find_duplicates(videos: Iterable[ProbedVideo]) -> list[Problem]:

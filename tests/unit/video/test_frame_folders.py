@@ -11,7 +11,7 @@ from pipelines.runner.datasets.select_split import shard_files
 from pipelines.video.container import VideoContainer
 from pipelines.video.datasets.manifest import Video
 from pipelines.video.decoding import VideoReader
-from pipelines.video.frame_folders import frame_names
+from pipelines.video.frame_folders import frame_sequences
 from pipelines.video.probe_videos import probe_file
 from pipelines.video.video_files import describe_ignored_files, find_video_files
 
@@ -47,7 +47,19 @@ def test_any_numbered_sequence_is_found_among_other_files(seed):
     names = [*frames, *(f"._{name}" for name in frames), "cover.jpg", "n_frames", "thumb1.jpg"]
     rng.shuffle(names)
 
-    assert frame_names(names) == frames
+    assert frame_sequences(names) == [frames]
+
+
+def test_several_sequences_are_refused_but_not_stray_images_or_motion_maps(tmp_path):
+    write_frames(tmp_path, 9)
+    write_frames(tmp_path, 7, "thumb{}.jpg")
+    write_frames(tmp_path, 8, "edges_{}.jpg")
+    assert probe_file(tmp_path).num_frames == 9
+
+    write_frames(tmp_path, 8, "other-{}.jpg")
+
+    with pytest.raises(UnreadableVideoError, match=r"img_1\.jpg, other-1\.jpg"):
+        probe_file(tmp_path)
 
 
 def test_a_frame_rate_changes_times_checksum_and_plan(tmp_path):

@@ -5,7 +5,7 @@ import pytest
 
 from pipelines.io.errors import DatasetError, TooManySkippedError
 from pipelines.runner.datasets import build_manifest
-from pipelines.runner.datasets.build_manifest import check_trimmed, render_report
+from pipelines.runner.datasets.build_manifest import render_report, without_untrimmed
 from pipelines.video.datasets.listing import Listing
 from pipelines.video.datasets.manifest import ProbedVideo, Video, read_manifest
 from pipelines.video.datasets.splits import describe_untrained_classes
@@ -142,10 +142,15 @@ def test_classes_without_a_training_video_are_named():
     )
 
 
-def test_whole_videos_are_refused_but_not_cuts_at_key_frames():
+def test_whole_videos_are_skipped_but_not_cuts_at_key_frames():
     def videos(*durations):
-        return [SimpleNamespace(path=f"{one}.mp4", duration_seconds=one) for one in durations]
+        return [
+            SimpleNamespace(video_id=f"k/{one}", path=f"{one}.mp4", duration_seconds=one)
+            for one in durations
+        ]
 
-    check_trimmed(videos(*[10, 14, 20] * 10, 300), 10)
-    with pytest.raises(DatasetError, match=r"300\.mp4"):
-        check_trimmed(videos(10, 300), 10)
+    clips, (problem,) = without_untrimmed(videos(*[10, 14, 20] * 10, 300), 10)
+
+    assert (len(clips), problem.video_id, problem.is_harmful) == (30, "k/300", True)
+    with pytest.raises(TooManySkippedError, match=r"300\.mp4"):
+        without_untrimmed(videos(10, 300), 10)

@@ -1,6 +1,5 @@
 """Choose the encoder of `motion extract fisher`; only vectors of one encoder are comparable."""
 
-import logging
 from pathlib import Path
 
 import msgspec
@@ -8,13 +7,12 @@ import msgspec
 from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.extract_settings import SUFFIX, ExtractFile
 from pipelines.io.atomic import write_bytes
+from pipelines.io.backups import back_up_file
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.file_identity import digest_if_present
 from pipelines.io.system import absolute, relative
 from pipelines.io.upgrade.formats import MALFORMED, migrate_json
-from pipelines.io.written_files import RECORDS
-
-log = logging.getLogger(__name__)
+from pipelines.io.written_files import RECORDS, remove_file
 
 RECORD = Path(RECORDS, "fisher_encoders.json")
 
@@ -61,20 +59,29 @@ class Encoders(msgspec.Struct):
             _check_same_selection(name, videos)
         return encoder
 
+    def retire_tables(self, encoder: str, new_table: Path) -> None:
+        """Replace the other tables by backups, if their encoder has been fitted again since."""
+        for name, (other, digest) in self.by_table.items():
+            is_outdated = other == encoder and digest != _digest(encoder)
+            if is_outdated and name != relative(absolute(new_table)) and Path(name).is_file():
+                back_up_file(
+                    Path(name),
+                    f"The encoder of {describe_videos(encoder)} has changed with its videos or "
+                    f"settings, so extract {name} again",
+                )
+                remove_file(Path(name))
+
     def add(self, name: str, encoder: str, table: Path | None) -> None:
-        """Record the Fisher encoder used, and warn of tables made before it was fitted again."""
+        """Record the Fisher encoder used."""
         self.by_dataset[name] = encoder
-        digest = digest_if_present(Path("results/encoding/encoder", encoder, f"{encoder}.all.h5"))
         if table:
-            self.by_table[relative(absolute(table))] = encoder, digest
+            self.by_table[relative(absolute(table))] = encoder, _digest(encoder)
         self.by_table = {path: one for path, one in self.by_table.items() if Path(path).exists()}
         write_bytes(RECORD, msgspec.json.encode(self))
-        tables = self.by_table.items()
-        if stale := [path for path, (other, old) in tables if other == encoder and old != digest]:
-            log.warning(
-                f"The encoder of {describe_videos(encoder)} has changed with its videos or "
-                f"settings. For comparable vectors, extract these again: {listed(stale)}"
-            )
+
+
+def _digest(encoder: str) -> str:
+    return digest_if_present(Path("results/encoding/encoder", encoder, f"{encoder}.all.h5"))
 
 
 def _has_settings(name: str) -> bool:

@@ -10,6 +10,7 @@ If a command's settings differ from the folder's, there are three cases:
 from collections.abc import Iterable
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
+from urllib.parse import unquote
 
 from pipelines.cli.extract_inputs import Videos
 from pipelines.cli.extract_settings import METHOD_KEYS, ExtractFile
@@ -26,6 +27,7 @@ from pipelines.features.artifacts.output_settings import (
 from pipelines.io.errors import ConfigError
 from pipelines.io.system import locked_folder
 from pipelines.settings.sections import Section, as_yaml
+from pipelines.video.video_versions import version_of
 
 # The command-line option for each key of the settings.
 OPTIONS = {SIZE: "--size", FORMAT: "--format", FLOAT_FORMAT: "--format"}
@@ -83,7 +85,12 @@ class Output:
             if not self.folder.has_any_series_of(store, prefix):
                 raise self._unknown_settings()
         videos = self._videos.files if self._videos.is_selection else None
-        self.folder.update(store, videos, self.values)
+        digests = {
+            # The digest's second half would change with the file's time.
+            unquote(key): version_of(str(self._videos.root / file), is_quick=True).digest[:32]
+            for key, file in self._videos.files.items()
+        }
+        self.folder.update(store, videos, self.values, digests)
 
     def _agreed_value(self, key: str) -> object:
         value = self.values[key]

@@ -2,7 +2,7 @@
 
 import hashlib
 from collections.abc import Iterable, Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import cached_property
 from itertools import chain, islice
 from pathlib import Path
@@ -16,6 +16,7 @@ from pipelines.io.file_identity import with_clock
 from pipelines.video.demuxing import COMPLETE_SHARE, Demuxer
 from pipelines.video.index_cache import cached_index
 from pipelines.video.picture import NumberedFrame, Orientation, displayed_size, orientation_of
+from pipelines.video.skipped_packets import has_skipped_packets
 from pipelines.video.video_index import MAX_REORDERED_FRAMES, VideoIndex
 
 if TYPE_CHECKING:
@@ -26,6 +27,7 @@ class VideoContainer(Demuxer):
     """An open video file. Starting a new iterator over its frames invalidates earlier ones."""
 
     _num_lost = 0  # Packets that could not be decoded.
+    _has_skipped = False  # Whether `restored` has found that the demuxer skips damage.
     # The first decoded frame's time or number, which is subtracted from those of all frames.
     _origin: float | None = None
 
@@ -81,9 +83,35 @@ class VideoContainer(Demuxer):
         index = self.index
         if index.num_expected or self._num_lost > (1 - COMPLETE_SHARE) * index.num_frames:
             expected = max(index.num_expected, index.num_frames)
+            num_frames = min(num_frames, max(0, index.num_frames - self._num_lost))
             raise UnreadableVideoError(
                 "truncated", f"{self._path}: {num_frames} of {expected} frames can be read"
             )
+
+    def restored(
+        self, frames: Iterable[NumberedFrame]
+    ) -> Iterator[tuple[float, int, av.VideoFrame]]:
+        """Yield the time and number of each frame. Number -1 repeats a frame for a lost one.
+
+        Only damage counts as a loss, not a pause or a frame that is coded as unchanged.
+        """
+        index, previous = self.index, None
+        has_gap = bool((np.diff(index.times) > 1.5 / index.fps).any())
+        self._has_skipped = has_gap and self._has_skipped_packets()
+        for number, frame in frames:
+            if previous and (self._has_skipped or self._num_lost):
+                times = [*map(index.seconds_of, range(previous[0], number + 1))]
+                if self._has_skipped:  # The index lacks the lost frames.
+                    num_steps = max(1, round((times[-1] - times[0]) * index.fps))
+                    times = np.linspace(times[0], times[-1], num_steps + 1).tolist()
+                yield from ((seconds, -1, previous[1]) for seconds in times[1:-1])
+            previous = number, frame
+            yield index.seconds_of(number), number, frame
+
+    def _has_skipped_packets(self) -> bool:
+        with closing(Demuxer(self._path)) as video, suppress(av.FFmpegError, IndexError):
+            return has_skipped_packets(video._container)
+        return False
 
     def frames(self, first: int = 0) -> Iterator[NumberedFrame]:
         """Yield the frames from a keyframe at or before number `first`, except corrupt ones."""
@@ -161,16 +189,26 @@ class VideoContainer(Demuxer):
         self, packets: Iterable[tuple[int, Packet]], number: int
     ) -> Iterator[NumberedFrame]:
         """Decode (index, packet) pairs into frames, whose numbers ascend and exceed `number`."""
+        damaged = range(0)  # The indices of the packets that follow a damaged one.
         for count, packet in chain(packets, [(-1, None)]):
             if packet is not None and not self._numbers_by_time:
                 # The decoder copies `pts` to the frame, which thus identifies its packet.
                 packet.pts = count
             frames = self._decoded(packet)
             self._num_lost += frames is None
+            if frames is None or (packet and packet.is_corrupt):
+                damaged = range(count, count + MAX_REORDERED_FRAMES)
             for frame in frames or ():
                 if packet is None:  # PyAV sets no time base on flushed frames.
                     frame.time_base = self._stream.time_base or frame.time_base
                 if (listed := self._find_number(frame, count)) == -1:
+                    continue
+                # After damage, a frame may come too late, and would displace all later ones.
+                if (
+                    (self._has_skipped or count in damaged)
+                    and listed is not None
+                    and listed <= number
+                ):
                     continue
                 number = max(number + 1, listed or 0)
                 yield number, frame

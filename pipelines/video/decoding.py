@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from functools import partial
+from itertools import count
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
@@ -97,6 +98,7 @@ class VideoReader:
         number: Index of the current frame before subsampling, from 0.
         seconds: Time of the current frame since the video's first frame.
         own_size: Displayed (height, width) of the first frame; None until it is read.
+        repeated: Indices of the output frames that `with_repeats` has put in for lost ones.
     """
 
     def __init__(
@@ -111,6 +113,7 @@ class VideoReader:
         self._path, self._requested_size, self._max_frames = path, size, max_frames
         self._max_height_px, self._min_frames = max_height_px, min_frames
         self.own_size: tuple[int, int] | None = None
+        self.repeated: list[int] = []
         self._size = (0, 0)
         self._video = VideoContainer(path)
         try:
@@ -133,17 +136,21 @@ class VideoReader:
         self._video.close()
 
     def __iter__(self) -> Iterator[FrameArray]:
-        yield from map(self._convert, self._kept())
+        yield from map(self._convert, self._kept(self._thinned()))
+
+    def with_repeats(self) -> Iterator[FrameArray]:
+        """Yield frames from the start, with the last readable one in place of each lost one."""
+        return map(self._convert, self._kept(self._restored()))
 
     def deferred(self) -> Iterator[tuple[float, DeferredFrame]]:
         """Yield frames with their times, for callers that need the pixels of only some."""
-        for frame in self._kept():
+        for frame in self._kept(self._thinned()):
             yield self.seconds, DeferredFrame(self.number, frame, self._converter, self._path)
 
-    def _kept(self) -> Iterator[av.VideoFrame]:
+    def _kept(self, frames: Iterator[av.VideoFrame]) -> Iterator[av.VideoFrame]:
         num_kept = 0
         try:
-            for frame in self._thinned():
+            for frame in frames:
                 yield frame
                 if (num_kept := num_kept + 1) == self._max_frames:
                     return
@@ -217,6 +224,17 @@ class VideoReader:
                 self._tap[1](DeferredFrame(number, frame, self._converter, self._path))
             is_kept = number == due or (number > replayed and self._thinning.keeps(self.seconds))
             if is_kept and self.seconds >= self._earliest - 1e-9:
+                yield frame
+
+    def _restored(self) -> Iterator[av.VideoFrame]:
+        indices = count()
+        for seconds, number, frame in self._video.restored(progressive(self._video.frames())):
+            self.seconds, self.number = seconds, max(self.number, number)
+            self._num_decoded += number >= 0
+            if self._thinning.keeps(seconds):
+                index = next(indices)
+                if number < 0:
+                    self.repeated.append(index)
                 yield frame
 
     def _convert(self, frame: av.VideoFrame) -> FrameArray:

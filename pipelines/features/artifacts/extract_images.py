@@ -41,13 +41,15 @@ class ExtractImages(VideoArguments, kw_only=True):
 def main(args: ExtractImages) -> None:
     flow = build_flow(args.flow.source, args.flow, args.raft)[0] if args.flow else None
     videos = {video.video_id: video for video in read_probed(args.videos)}
-    sources: Mapping[str, Source] = {key: _decoded(video, args) for key, video in videos.items()}
+    remarks: list[Problem] = []
+    sources: Mapping[str, Source] = {
+        key: _decoded(video, args, remarks) for key, video in videos.items()
+    }
     # Report progress in frames instead of videos, since a shard may hold a single long video.
     num_frames = sum(video.num_frames for video in videos.values())
     progress = Progress("extract images", num_frames, "frames")
     is_clipped = args.kind == "flow_images" and not args.images.float_format
     bound_px = args.images.bound_px if is_clipped else math.inf
-    remarks: list[Problem] = []
 
     def add(writer: ImageShardWriter, video: ProbedFile) -> None:
         checked = CheckedFlow(flow, bound_px, flow_threads()) if flow else None
@@ -72,13 +74,16 @@ def _size(video: ProbedFile, config: ImagesConfig) -> tuple[int, int]:
 
 
 @contextmanager
-def _decoded(video: ProbedFile, args: ExtractImages) -> Iterator[Video]:
+def _decoded(video: ProbedFile, args: ExtractImages, remarks: list[Problem]) -> Iterator[Video]:
     size = args.images.reduced_side_px(video.height, video.width)
     with (
         reading_planned(path := args.root / video.path, video.size_bytes, video.checksum),
         VideoReader(path, size, args.target_fps, args.max_frames) as reader,
     ):
-        yield reader.fps, iter(reader)
+        yield reader.fps, reader.with_repeats()
+    if lost := reader.repeated:
+        detail = f"{video.path} ({len(lost)} of the frames {lost[0] + 1} to {lost[-1] + 1})"
+        remarks.append(Problem(video.video_id, "extract_images", "lost-frames", detail))
 
 
 def _counted(

@@ -10,8 +10,9 @@ import logging
 import os
 import re
 import zlib
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import unquote
@@ -42,6 +43,7 @@ SETTINGS = ".settings"  # Suffix of the file with the settings of one video's im
 class _Record(NamedTuple):
     video: str  # The video's subfolder.
     series: ImageSeries
+    source: str = ""  # A digest of the video; "" in the records of 0.17.
 
 
 class ImageFolder:
@@ -49,7 +51,6 @@ class ImageFolder:
 
     def __init__(self, path: Path, dataset: str, root: Path, kind: str) -> None:
         self._path, self._dataset, self._root, self._prefixes = path, dataset, root, PREFIXES[kind]
-        self._has_removed_images = False
         self._records = path / IMAGE_RECORDS
         self.lists = {prefix: path / LISTS[prefix] for prefix in self._prefixes if prefix in LISTS}
 
@@ -108,12 +109,18 @@ class ImageFolder:
                 return True
         return False
 
-    def update(self, store: ImageStore, selection: Iterable[str] | None, settings: Section) -> None:
+    def update(
+        self,
+        store: ImageStore,
+        selection: Iterable[str] | None,
+        settings: Section,
+        digests: Mapping[str, str],
+    ) -> None:
         """Write the missing images and the lists of videos, and remove outdated images.
 
         If `selection` is given, videos outside it keep their images. `settings` are those that
         `store` was computed with. They are also recorded for existing images that have no settings
-        yet.
+        yet. `digests` identify the videos' content, by subfolder.
         """
         self.claim(key.partition("/")[2] for key in store.index)
         # Commas and percent signs are escaped in video ids, but not in folder names.
@@ -128,13 +135,14 @@ class ImageFolder:
             prefix: self._keep_or_remove_others(prefix, video_ids, selected, settings)
             for prefix in self._prefixes
         }
+        for prefix in sorted({*chain(*PREFIXES.values())} - {*self._prefixes}):
+            self._remove_replaced(prefix, store, video_ids, digests)
         for video, video_id in counted(video_ids.items(), len(video_ids), "unpack images"):
             for prefix in self._prefixes:
-                counts[prefix][video] = self._write_series(store, video_id, video, prefix, settings)
+                record = _Record(video, store.series(video_id, prefix), digests[video])
+                self._write_series(store, video_id, record, settings)
+                counts[prefix][video] = len(record.series.checksums)
         write_files({path: _format_list(counts[prefix]) for prefix, path in self.lists.items()})
-        for path in sorted({self._path / name for name in LISTS.values()} - {*self.lists.values()}):
-            if self._has_removed_images and path.exists():
-                log.warning(f"The images listed in {path} may be outdated; extract them again too")
         if unlisted := [*filter(_has_space, video_ids)]:
             log.warning(
                 "These videos have images, but are not in the lists, since mmaction2 can't read "
@@ -159,13 +167,42 @@ class ImageFolder:
             counts[record.video] = len(record.series.checksums)
         return counts
 
+    def _remove_replaced(
+        self, prefix: str, store: ImageStore, ids: Mapping[str, str], digests: Mapping[str, str]
+    ) -> None:
+        """Remove another kind's images of the videos that have been replaced since."""
+        records = {path: _read_record(path) for path in self._other_records(prefix, ())}
+        replaced = {
+            path: record
+            for path, record in records.items()
+            if record.video in ids and record.source != digests[record.video]
+            if record.source or self._has_other_frames(store, ids[record.video], record.video)
+        }
+        if (
+            replaced
+            and prefix in LISTS
+            and origin_of(listing := self._path / LISTS[prefix]) is not None
+        ):
+            remaining = (records[path] for path in records.keys() - replaced.keys())
+            counts = {record.video: len(record.series.checksums) for record in remaining}
+            write_files({listing: _format_list(counts)})
+        for path, record in replaced.items():
+            self._remove_video(path, record)
+            log.info("%s was replaced, so its %s images were removed", record.video, prefix)
+
+    def _has_other_frames(self, store: ImageStore, video_id: str, video: str) -> bool:
+        if "img" not in self._prefixes or not (path := self._record_path(video, "img")).exists():
+            return False
+        former, new = _read_record(path).series, store.series(video_id, "img")
+        return former.format == new.format and former != new
+
     def _write_series(
-        self, store: ImageStore, video_id: str, video: str, prefix: str, settings: Section
-    ) -> int:
+        self, store: ImageStore, video_id: str, record: _Record, settings: Section
+    ) -> None:
+        video, prefix = record.video, record.series.prefix
         folder, record_path = self._path / video, self._record_path(video, prefix)
-        record = _Record(video, store.series(video_id, prefix))
         former = _read_record(record_path) if record_path.exists() else None
-        if record != former:
+        if not former or record.series != former.series:
             if former:
                 self._remove_images(former)
             self._remove_preview(video, prefix)  # The old preview may show flow of another format.
@@ -181,7 +218,6 @@ class ImageFolder:
             if not (folder / name).exists() or not (folder / name).stat().st_size:
                 (folder / PARTIAL).write_bytes(store.read_file(video_id, prefix, index))
                 rename(folder / PARTIAL, folder / name)
-        return len(record.series.checksums)
 
     def _write_settings(self, video: str, prefix: str, settings: Section) -> None:
         if prefix in LISTS:
@@ -226,7 +262,6 @@ class ImageFolder:
             record.unlink()
 
     def _remove_images(self, record: _Record) -> None:
-        self._has_removed_images = True
         folder = self._path / record.video
         self._remove_preview(record.video, record.series.prefix)
         (folder / PARTIAL).unlink(missing_ok=True)

@@ -5,8 +5,9 @@ from pathlib import Path
 import pytest
 
 from pipelines.cli import extract as command
-from pipelines.cli.extract_encoders import RECORD
+from pipelines.cli.extract_encoders import RECORD, Encoders
 from pipelines.cli.main import build_parser, main
+from pipelines.io.atomic import write_bytes
 from pipelines.io.errors import ConfigError
 
 
@@ -67,3 +68,22 @@ def test_another_folders_encoder_needs_its_settings(encoder_of):
         encoder_of("test")
 
     assert encoder_of("test --fit-on train") == encoder_of("test") == "train"
+
+
+def test_the_tables_of_a_former_encoder_become_backups(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    encoders, fitted = Encoders(), Path("results/encoding/encoder/train/train.all.h5")
+    write_bytes(fitted, b"first")
+    for name, encoder in ("train", "train"), ("test", "train"), ("other", "other"):
+        Path(f"{name}.csv").write_text(name)
+        encoders.retire_tables(encoder, Path(f"{name}.csv"))
+        encoders.add(name, encoder, Path(f"{name}.csv"))
+    fitted.write_bytes(b"second")
+
+    encoders.retire_tables("train", Path("test.csv"))
+
+    assert {path.name: path.read_text() for path in Path().glob("*.csv*")} == {
+        "train.csv.1.bak": "train",
+        "test.csv": "test",
+        "other.csv": "other",
+    }

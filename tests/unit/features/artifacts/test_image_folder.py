@@ -1,5 +1,6 @@
 """A folder of images has no stale file of ours, and all files of others."""
 
+import json
 import shutil
 from unittest.mock import patch
 
@@ -8,6 +9,7 @@ import pytest
 from pipelines.features.artifacts.image_folder import ImageFolder
 from pipelines.features.artifacts.image_store import ImageStore
 from pipelines.io.errors import ConfigError
+from pipelines.io.file_identity import file_digest
 
 
 def contents(folder):
@@ -17,7 +19,10 @@ def contents(folder):
 
 def unpack(shard, out):
     store = ImageStore([shard])
-    ImageFolder(out, "mine", out.with_name("videos"), store.kind).update(store, None, {})
+    videos = out.with_name("videos")
+    files = {path.relative_to(videos).as_posix()[:-4]: path for path in videos.rglob("*.*")}
+    digests = {name: file_digest(path) for name, path in files.items()}
+    ImageFolder(out, "mine", videos, store.kind).update(store, None, {}, digests)
     return contents(out)
 
 
@@ -82,6 +87,24 @@ def test_other_videos_need_another_folder_even_if_the_first_are_gone(tmp_path, o
 
     (out / ".motion/images/videos.txt").unlink()
     folder.claim(["x"])
+
+
+@pytest.mark.parametrize("has_sources", [True, False], ids=["current", "0.17"])
+def test_a_replaced_video_loses_its_images_of_other_kinds(
+    tmp_path, out, extract, make_video, has_sources
+):
+    unpack(extract("edge_images", edges={"kind": "frame-difference", "frame_gap": 3}), out)
+    for record in () if has_sources else out.glob(".motion/images/*/*.json"):
+        record.write_text(json.dumps(json.loads(record.read_text())[:2]))
+    make_video(tmp_path / "videos/a/c.avi", num_frames=5, seed=1)
+
+    after = unpack(extract(), out)
+
+    assert after["edges_list.txt"] == b"a/b 1\nd/e 1\n"
+    assert {name for name in after if "/edges" in name} == {
+        "a/b/edges_00004.jpg",
+        "d/e/edges_00004.jpg",
+    }
 
 
 def test_another_kind_is_added_and_lists_omit_spaces(tmp_path, out, extract, make_video, caplog):

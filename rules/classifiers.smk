@@ -30,7 +30,8 @@ rule describe_motion:
     resources:
         **SHARD,
     shell:
-        "python -m pipelines.features.describe_motion {input.settings} --videos {input.videos}"
+        "python -m pipelines.features.descriptors.describe_motion {input.settings}"
+        " --videos {input.videos}"
         " --out {output.out} --skipped {output.skipped} --threads {threads}"
 
 
@@ -68,7 +69,7 @@ rule fetch_encoder:
     conda:
         ENVIRONMENT
     shell:
-        "python -m pipelines.features.fetch_encoder {input.settings} --out {output.out}"
+        "python -m pipelines.features.descriptors.fetch_encoder {input.settings} --out {output.out}"
 
 
 rule describe_looks:
@@ -89,7 +90,8 @@ rule describe_looks:
     resources:
         **SHARD,
     shell:
-        "python -m pipelines.features.describe_looks {input.settings} --videos {input.videos}"
+        "python -m pipelines.features.descriptors.describe_looks {input.settings}"
+        " --videos {input.videos}"
         " --encoder {input.encoder} --out {output.out} --skipped {output.skipped}"
         " --threads {threads}"
 
@@ -112,7 +114,8 @@ rule encode_videos:
     resources:
         **growing(mem_mb=8000, runtime=1440, gpus=1),
     shell:
-        "python -m pipelines.features.encode_videos {input.settings} --videos {input.videos}"
+        "python -m pipelines.features.encoders.encode_videos {input.settings}"
+        " --videos {input.videos}"
         " --out {output.out} --skipped {output.skipped}"
 
 

@@ -123,4 +123,5 @@ rule join_embeddings:
     params:
         version=results_version("join_embeddings"),
     shell:
-        "python -m pipelines.features.join_embeddings --shards {input.shards} --out {output.out}"
+        "python -m pipelines.features.embedding.join_embeddings --shards {input.shards}"
+        " --out {output.out}"

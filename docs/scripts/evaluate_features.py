@@ -24,7 +24,7 @@ from docs.scripts.probe_pretrained import nine_classes
 from pipelines import load_model
 from pipelines.cli.probe_clips import list_probe_clips
 from pipelines.cli.train import read_dataset_options
-from pipelines.features.probe import probe_embeddings
+from pipelines.features.embedding.probe import probe_embeddings
 from pipelines.io.arrays import FloatArray
 from pipelines.models.encoder_files import folder_name
 

@@ -22,11 +22,11 @@ import numpy as np
 import pandas as pd
 from sklearn.metrics import adjusted_mutual_info_score
 
-from pipelines.features.builtin import Builtin
+from pipelines.features.encoders.builtin import Builtin
+from pipelines.features.encoders.library_threads import single_threaded
 from pipelines.features.inspection.collection import Collection
 from pipelines.features.inspection.findings import STILL_REMARKS, inspect_collection
 from pipelines.features.inspection.geometry import outlier_scores
-from pipelines.features.library_threads import single_threaded
 from pipelines.video.video_paths import list_videos
 
 SCORES = Path(__file__).resolve().parents[1] / "scores"

@@ -15,8 +15,7 @@ import numpy as np
 import pandas as pd
 from sklearn.preprocessing import normalize
 
-from pipelines.features.encoder import Embedding
-from pipelines.features.table_store import (
+from pipelines.features.embedding.table_store import (
     BATCH_SIZE,
     Batch,
     FeatureTable,
@@ -24,6 +23,7 @@ from pipelines.features.table_store import (
     table_schema,
     write_batches,
 )
+from pipelines.features.encoders.encoder import Embedding
 from pipelines.video.video_versions import UNKNOWN
 
 SCORES = Path(__file__).resolve().parents[1] / "scores"

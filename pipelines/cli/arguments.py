@@ -14,7 +14,7 @@ from pipelines.io.threads import limit_cores
 from pipelines.models.onnx_runtime import PROVIDER_VARIABLE, provider
 
 if TYPE_CHECKING:
-    from pipelines.features.encoder import Encoder
+    from pipelines.features.encoders.encoder import Encoder
 
 SECONDS = {"": 1.0, "ms": 0.001, "s": 1.0, "min": 60.0, "h": 3600.0}
 PARQUET_ENDINGS = (".parquet", ".parq", ".pq")

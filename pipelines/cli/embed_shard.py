@@ -4,8 +4,8 @@ import shutil
 from pathlib import Path
 
 from pipelines.cli.load_model import load_model
-from pipelines.features.embed_videos import Request, embed_into
-from pipelines.features.growing_table import GrowingTable
+from pipelines.features.embedding.embed_videos import Request, embed_into
+from pipelines.features.embedding.growing_table import GrowingTable
 from pipelines.io.atomic import atomic_path
 from pipelines.io.command import Arguments, Output, run
 from pipelines.io.errors import UnreadableVideoError, check_still_there, warn_of_skipped

@@ -25,8 +25,8 @@ from pipelines.io.written_files import check_output
 
 # Slow libraries are imported inside the functions, to keep `motion --help` fast.
 if TYPE_CHECKING:
-    from pipelines.features.encoder import Encoder
-    from pipelines.features.probe import ProbeEvaluation
+    from pipelines.features.embedding.probe import ProbeEvaluation
+    from pipelines.features.encoders.encoder import Encoder
     from pipelines.labs.inference.model import Model
     from pipelines.labs.inference.score_clips import Evaluation
 
@@ -90,8 +90,8 @@ def evaluate(
     """
     from pipelines.cli.load_model import load_model
     from pipelines.cli.probe_features import probe_features, probe_table
-    from pipelines.features.encoder import Encoder
-    from pipelines.features.probe import is_probe_table
+    from pipelines.features.embedding.probe import is_probe_table
+    from pipelines.features.encoders.encoder import Encoder
     from pipelines.io.user_cache import is_writable
     from pipelines.labs.api.arguments import output_path
     from pipelines.labs.datasets.clip_labels import read_clip_labels

@@ -69,11 +69,11 @@ def inspect_videos(
     Raises:
         PipelineError: If an output exists, and is another kind of file or has been edited.
     """
-    from pipelines.features.builtin import Builtin
+    from pipelines.features.encoders.builtin import Builtin
+    from pipelines.features.encoders.library_threads import single_threaded
     from pipelines.features.inspection import report
     from pipelines.features.inspection.collection import Collection
     from pipelines.features.inspection.findings import COLUMNS, inspect_collection
-    from pipelines.features.library_threads import single_threaded
     from pipelines.labs.api.arguments import checked_paths, output_path
     from pipelines.labs.inference.paths import video_paths
     from pipelines.video.video_paths import listed_paths

@@ -3,8 +3,12 @@
 from pathlib import Path
 from typing import Any
 
-from pipelines.features.encoder import Encoder
-from pipelines.features.encoder_names import is_builtin, is_published_encoder, network_without_test
+from pipelines.features.encoders.encoder import Encoder
+from pipelines.features.encoders.encoder_names import (
+    is_builtin,
+    is_published_encoder,
+    network_without_test,
+)
 from pipelines.io.system import slashed
 
 
@@ -35,15 +39,15 @@ def load_model(
     """
     name = slashed(path)
     if is_builtin(name):
-        from pipelines.features.builtin import Builtin
+        from pipelines.features.encoders.builtin import Builtin
 
         return Builtin()
     if network := network_without_test(Path(name)):
-        from pipelines.features.network_encoder import load_network
+        from pipelines.features.encoders.network_encoder import load_network
 
         return load_network(name, network, device, backbone)
     if is_published_encoder(name):
-        from pipelines.features.published_encoder import PublishedEncoder
+        from pipelines.features.encoders.published_encoder import PublishedEncoder
 
         return PublishedEncoder(name, device)
     from pipelines.labs.inference.model_folder import read_model

@@ -63,7 +63,11 @@ from pipelines.cli.arguments import (
     seconds,
     table_or_folder,
 )
-from pipelines.features.encoder_names import is_model_folder, network_without_test, only_embeds
+from pipelines.features.encoders.encoder_names import (
+    is_model_folder,
+    network_without_test,
+    only_embeds,
+)
 from pipelines.io.atomic import check_writable, explained_full_disk, write_bytes
 from pipelines.io.errors import (
     ConfigError,
@@ -87,7 +91,7 @@ from pipelines.runner import launch
 
 # Slow libraries are imported inside the commands, to keep `motion --help` fast.
 if TYPE_CHECKING:
-    from pipelines.features.encoder import Encoder
+    from pipelines.features.encoders.encoder import Encoder
     from pipelines.labs.inference.model import Prediction
     from pipelines.video.unfinished import Unfinished
 
@@ -350,9 +354,9 @@ def _predict(args: argparse.Namespace) -> None:
 
 
 def _embed(args: argparse.Namespace) -> None:
-    from pipelines.features.embed_videos import Request, embed_into
-    from pipelines.features.feature_folder import SETTINGS, FeatureFolder, array_names
-    from pipelines.features.growing_table import GrowingTable
+    from pipelines.features.embedding.embed_videos import Request, embed_into
+    from pipelines.features.embedding.feature_folder import SETTINGS, FeatureFolder, array_names
+    from pipelines.features.embedding.growing_table import GrowingTable
 
     out, videos = args.out, args.videos
     if not is_table(out) and not args.every:
@@ -379,8 +383,8 @@ def _embed(args: argparse.Namespace) -> None:
 
 
 def _text_model(args: argparse.Namespace) -> str:
-    from pipelines.features.search import check_text_model, is_text_model
-    from pipelines.features.table_store import open_tables
+    from pipelines.features.embedding.search import check_text_model, is_text_model
+    from pipelines.features.embedding.table_store import open_tables
 
     if not args.text or args.videos or (args.model and not is_text_model(args.model)):
         raise ConfigError(
@@ -396,15 +400,15 @@ def _text_model(args: argparse.Namespace) -> str:
 
 
 def _search(args: argparse.Namespace) -> None:
-    from pipelines.features.encoder import Embedding
-    from pipelines.features.search import (
+    from pipelines.features.embedding.search import (
         hit_table,
         is_hit_table,
         is_search_page,
         search,
         search_page,
     )
-    from pipelines.features.table_store import open_tables
+    from pipelines.features.embedding.table_store import open_tables
+    from pipelines.features.encoders.encoder import Embedding
 
     wants_table = args.out.suffix in (".csv", ".parquet")
     check_output(args.out, is_hit_table if wants_table else is_search_page)
@@ -470,7 +474,7 @@ def _export_backbone(args: argparse.Namespace) -> None:
 
 
 def _export_onnx(args: argparse.Namespace) -> None:
-    from pipelines.features.network_config import NetworkConfig
+    from pipelines.features.encoders.network_config import NetworkConfig
     from pipelines.labs.inference.model_folder import ONNX, is_exported_onnx, read_model, student_of
 
     if len(args.models) > 1:
@@ -478,7 +482,7 @@ def _export_onnx(args: argparse.Namespace) -> None:
     path = Path(args.models[0])
     out = args.out or (path if path.is_dir() else path.parent) / ONNX
     if checkpoint := network_without_test(path):
-        from pipelines.features.network_encoder import load_network
+        from pipelines.features.encoders.network_encoder import load_network
         from pipelines.labs.inference.export_onnx import export_pretrained
 
         check_output(out, is_exported_onnx)
@@ -548,8 +552,8 @@ def _results(
     unfinished: Unfinished[Any] | None = None,
 ) -> list[Any]:
     """Classify videos, reusing an interrupted run's results; log unreadable ones at the end."""
-    from pipelines.features.encoder import Unusable
-    from pipelines.features.windows import num_parts
+    from pipelines.features.encoders.encoder import Unusable
+    from pipelines.features.encoders.windows import num_parts
     from pipelines.io.progress import Progress
 
     digest = model.description.digest + model.description.code_digest

@@ -6,7 +6,7 @@ from pipelines.cli.arguments import print_line
 from pipelines.cli.pretrain_settings import SettingsFile
 from pipelines.cli.probe_features import probe_features
 from pipelines.cli.probe_summary import summarise_probe
-from pipelines.features.network_encoder import load_network
+from pipelines.features.encoders.network_encoder import load_network
 from pipelines.io.code_files import is_reference
 from pipelines.io.errors import plural
 from pipelines.io.parquet import read_table

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import msgspec
 
-from pipelines.features.probe import ProbeClips
+from pipelines.features.embedding.probe import ProbeClips
 from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.labs.datasets import csv_adapter
 from pipelines.labs.datasets.clip_labels import read_clip_labels

@@ -8,12 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from pipelines.cli.probe_clips import MAX_SEARCHED_VIDEOS, list_probe_clips, unsearchable_files
-from pipelines.features.builtin import Builtin
-from pipelines.features.clip_vectors import read_clip_vectors
-from pipelines.features.encoder import Encoder
-from pipelines.features.encoder_description import Description
-from pipelines.features.encoder_names import BUILTIN, is_published_encoder, network_without_test
-from pipelines.features.probe import (
+from pipelines.features.embedding.clip_vectors import read_clip_vectors
+from pipelines.features.embedding.probe import (
     ProbeClips,
     ProbeEvaluation,
     embed_clips,
@@ -21,7 +17,15 @@ from pipelines.features.probe import (
     probe_encoders,
     with_half,
 )
-from pipelines.features.table_store import FeatureTable, has_embeddings
+from pipelines.features.embedding.table_store import FeatureTable, has_embeddings
+from pipelines.features.encoders.builtin import Builtin
+from pipelines.features.encoders.encoder import Encoder
+from pipelines.features.encoders.encoder_description import Description
+from pipelines.features.encoders.encoder_names import (
+    BUILTIN,
+    is_published_encoder,
+    network_without_test,
+)
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError, listed, option
 from pipelines.io.file_identity import file_digest
 from pipelines.settings.datasets import CsvOptions

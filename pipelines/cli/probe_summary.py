@@ -7,7 +7,7 @@ from pipelines.io.errors import plural
 from pipelines.io.scores import score_text
 
 if TYPE_CHECKING:
-    from pipelines.features.probe import ProbeEvaluation
+    from pipelines.features.embedding.probe import ProbeEvaluation
 
 
 def summarise_probe(evaluation: ProbeEvaluation) -> Iterator[str]:

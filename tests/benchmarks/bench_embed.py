@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from pipelines import load_model
-from pipelines.features.builtin import _FirstVersion
+from pipelines.features.encoders.builtin import _FirstVersion
 from tests.benchmarks.contest import Contest, benchmark, cpu_seconds
 from tests.benchmarks.material import videos_to_decode
 from tests.benchmarks.whole_runs import cpu_seconds_of

@@ -14,13 +14,13 @@ import torch
 from torchvision.models.optical_flow import raft_large
 
 from pipelines.features.artifacts.image_store import to_codes
+from pipelines.features.descriptors.motion_crop import read_both
+from pipelines.features.descriptors.motion_volume import FRAMES_PER_SECOND, frame_size
 from pipelines.features.flow import extract_flow
 from pipelines.features.flow.extract_flow import FlowStore
 from pipelines.features.flow.methods import opencv_flow
 from pipelines.features.flow.raft import RaftFlow, RaftNetwork
 from pipelines.features.flow.tvl1 import Tvl1Solver
-from pipelines.features.motion_crop import read_both
-from pipelines.features.motion_volume import FRAMES_PER_SECOND, frame_size
 from pipelines.settings.motion import RaftParameters, Tvl1Parameters
 from pipelines.settings.sections import canonical
 from pipelines.video.container import video_seconds

@@ -29,9 +29,9 @@ from sklearn.model_selection import StratifiedGroupKFold
 from sklearn.pipeline import make_pipeline
 from sklearn.preprocessing import StandardScaler
 
-from pipelines.features import fetch_encoder
-from pipelines.features.appearance import NUM_FRAMES, AppearanceEncoder, read_encoder
-from pipelines.features.motion_crop import read_both
+from pipelines.features.descriptors import fetch_encoder
+from pipelines.features.descriptors.appearance import NUM_FRAMES, AppearanceEncoder, read_encoder
+from pipelines.features.descriptors.motion_crop import read_both
 from pipelines.io.features_store import cached_arrays
 from pipelines.io.file_identity import digest_of
 from pipelines.labs.classifiers import compare_motion

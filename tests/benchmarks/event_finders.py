@@ -19,8 +19,8 @@ from pathlib import Path
 import numpy as np
 from msgspec.structs import replace
 
-from pipelines.features import fetch_encoder
-from pipelines.features.appearance import ImageEncoder, read_encoder
+from pipelines.features.descriptors import fetch_encoder
+from pipelines.features.descriptors.appearance import ImageEncoder, read_encoder
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.events.annotated_recordings import read_annotated_recordings, sources_of

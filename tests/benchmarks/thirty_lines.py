@@ -15,7 +15,7 @@ import torch
 from sklearn.linear_model import LogisticRegression
 from transformers import AutoImageProcessor, AutoModel
 
-from pipelines.features.appearance import NUM_FRAMES, SIDE_PX, spread
+from pipelines.features.descriptors.appearance import NUM_FRAMES, SIDE_PX, spread
 
 ENCODER = "facebook/dinov2-small"
 

@@ -23,7 +23,7 @@ import msgspec
 import numpy as np
 import pandas as pd
 
-from pipelines.features.appearance import read_encoder
+from pipelines.features.descriptors.appearance import read_encoder
 from pipelines.labs.datasets.recordings import Recording
 from pipelines.labs.events import fit_with_video_network as with_video
 from pipelines.labs.events.annotated_recordings import read_annotated_recordings, sources_of

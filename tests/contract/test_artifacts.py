@@ -26,9 +26,9 @@ from pipelines.features.clustering.cluster_vectors import (
     read_assignments,
 )
 from pipelines.features.clustering.fit_clusters import read_clusters
+from pipelines.features.embedding.table_store import FeatureTable
 from pipelines.features.flow.edge_store import EDGE_INDEX_SCHEMA, EdgeStore
 from pipelines.features.flow.extract_flow import FlowStore
-from pipelines.features.table_store import FeatureTable
 from pipelines.features.trajectories.boxes_store import BoxesTable
 from pipelines.features.trajectories.encode_fisher import stream_vectors
 from pipelines.features.trajectories.fit_encoder import read_encoder

@@ -108,9 +108,12 @@ ARTIFACTS = {
     "student comparison": ("*.comparison", "labs.student.comparison:StudentComparison"),
     "results": (
         "predict_videos.out",
-        "features.table_store:FeatureRow features.table_store:ClassCells",
+        "features.embedding.table_store:FeatureRow features.embedding.table_store:ClassCells",
     ),
-    "embeddings": ("embed_shard.out join_embeddings.out", "features.table_store:FeatureRow"),
+    "embeddings": (
+        "embed_shard.out join_embeddings.out",
+        "features.embedding.table_store:FeatureRow",
+    ),
     "classes": ("join_predictions.out", "labs.inference.predict_videos:ClassRow"),
     "clips to label": ("choose_clips.table", "labs.datasets.manual_labels:ClipToLabel"),
     "table": ("*_table5.csv", "papers.tables.headline:HeadlineRow"),

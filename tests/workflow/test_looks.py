@@ -3,7 +3,7 @@
 import pandas as pd
 import pytest
 
-from pipelines.features.appearance import read_encoder
+from pipelines.features.descriptors.appearance import read_encoder
 from tests.encoders import write_encoder
 from tests.workflow.workspace import Workspace
 

@@ -9,8 +9,8 @@ import torch
 
 from pipelines import load_backbone, load_model
 from pipelines.cli.main import build_parser, main
-from pipelines.features.encoder_names import is_published_encoder
-from pipelines.features.frozen_encoder import FrozenEncoder
+from pipelines.features.encoders.encoder_names import is_published_encoder
+from pipelines.features.encoders.frozen_encoder import FrozenEncoder
 from pipelines.io.errors import ConfigError
 from tests.encoders import write_encoder
 from tests.workflow.workspace import REPOSITORY

@@ -7,11 +7,11 @@ from typing import NamedTuple, Self
 import numpy as np
 from sklearn.utils.extmath import randomized_svd
 
-from pipelines.features.embed_videos import Request, embed_into
-from pipelines.features.encoder import Encoder
-from pipelines.features.growing_table import GrowingTable
+from pipelines.features.embedding.embed_videos import Request, embed_into
+from pipelines.features.embedding.growing_table import GrowingTable
+from pipelines.features.embedding.table_store import FeatureTable, as_path, as_text, vectors_of
+from pipelines.features.encoders.encoder import Encoder
 from pipelines.features.inspection.geometry import SEED, sample
-from pipelines.features.table_store import FeatureTable, as_path, as_text, vectors_of
 from pipelines.io.arrays import BoolArray, FloatArray, IntArray
 from pipelines.io.errors import ConfigError, MachineError, PipelineError
 from pipelines.video.video_paths import locator

@@ -8,10 +8,10 @@ import numpy as np
 import pandas as pd
 
 from pipelines.features.clustering.kmeans import grouped
+from pipelines.features.embedding.table_store import as_text
 from pipelines.features.inspection import geometry
 from pipelines.features.inspection.collection import NO_ROW, Collection, Video
 from pipelines.features.inspection.copies import find_copies
-from pipelines.features.table_store import as_text
 from pipelines.io.arrays import FloatArray
 from pipelines.io.errors import ConfigError, UnreadableVideoError, option
 from pipelines.io.progress import counted

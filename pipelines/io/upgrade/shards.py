@@ -18,6 +18,7 @@ def with_former_module(stamp: dict[str, str]) -> dict[str, str]:
     if "module" not in stamp:
         return stamp
     module = re.sub(r"^pipelines\.(runner|video)\.datasets\.", "pipelines.data.", stamp["module"])
+    module = re.sub(r"(?<=^pipelines\.features\.)(descriptors|encoders|embedding)\.", "", module)
     module = re.sub(r"^pipelines\.(features|papers|labs)\.(?=\w+\.)", "pipelines.", module)
     return stamp | {"module": module}
 

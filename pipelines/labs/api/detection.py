@@ -9,7 +9,7 @@ from typing import Any
 
 import pandas as pd
 
-from pipelines.features.encoder import Encoder, usable
+from pipelines.features.encoders.encoder import Encoder, usable
 from pipelines.io.errors import ConfigError, DatasetError, listed, option, warn_of_unused
 from pipelines.io.file_identity import file_key
 from pipelines.io.written_files import check_replaceable, write_files

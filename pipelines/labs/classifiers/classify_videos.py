@@ -8,7 +8,7 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.features.motion_grid import SHAPE
+from pipelines.features.descriptors.motion_grid import SHAPE
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.features_store import FeatureStore, VideoFeatures, read_features
 from pipelines.io.file_identity import digest_of

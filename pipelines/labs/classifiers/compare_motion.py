@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from pipelines.features.motion_grid import SHAPE, in_parts
+from pipelines.features.descriptors.motion_grid import SHAPE, in_parts
 from pipelines.io.arrays import FloatArray
 from pipelines.io.command import Arguments, Files, Output, run
 from pipelines.io.features_store import (

@@ -15,7 +15,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.features.motion_grid import (
+from pipelines.features.descriptors.motion_grid import (
     EDGES,
     MOTION,
     NUM_COLUMNS,

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.features.motion_grid import MOTION, SHAPE, in_parts
+from pipelines.features.descriptors.motion_grid import MOTION, SHAPE, in_parts
 from pipelines.io.arrays import BoolArray, DoubleArray, FloatArray, IntArray, below, unit
 from pipelines.labs.classifiers.calibration import best_factor
 from pipelines.labs.classifiers.familiarity import HeldOut, class_folds, least_familiarity

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pipelines.features.appearance import ImageEncoder
+from pipelines.features.descriptors.appearance import ImageEncoder
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.labs.annotations.intervals import merged, within, without
 from pipelines.labs.annotations.skipped import Skipped

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from pipelines.features.motion_crop import READ_SIZE, moving_part, part_volume, small
-from pipelines.features.motion_volume import motion_between, open_motion, usual_fps
+from pipelines.features.descriptors.motion_crop import READ_SIZE, moving_part, part_volume, small
+from pipelines.features.descriptors.motion_volume import motion_between, open_motion, usual_fps
 from pipelines.io.arrays import FloatArray
 from pipelines.io.threads import in_order
 from pipelines.labs.annotations.timed_events import Event, with_length

@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from pipelines.features.motion_windows import (
+from pipelines.features.descriptors.motion_windows import (
     BLOCK_STEPS,
     CONTEXT,
     NUM_PARTS,

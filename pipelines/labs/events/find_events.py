@@ -12,7 +12,7 @@ from statistics import fmean
 import msgspec
 import numpy as np
 
-from pipelines.features.appearance import ImageEncoder
+from pipelines.features.descriptors.appearance import ImageEncoder
 from pipelines.io.errors import RECORDING_ERRORS, DatasetError
 from pipelines.io.progress import Progress
 from pipelines.io.system import interruptible

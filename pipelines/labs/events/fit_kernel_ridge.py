@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from pipelines.features.motion_windows import mirrored
+from pipelines.features.descriptors.motion_windows import mirrored
 from pipelines.io.arrays import FloatArray
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.events import detector

@@ -11,7 +11,7 @@ from typing import NamedTuple, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.features.motion_windows import mirrored, parts_of
+from pipelines.features.descriptors.motion_windows import mirrored, parts_of
 from pipelines.io.arrays import Arrays, FloatArray
 
 RIDGE = 0.1

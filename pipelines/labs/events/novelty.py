@@ -12,7 +12,7 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.features.motion_volume import open_motion
+from pipelines.features.descriptors.motion_volume import open_motion
 from pipelines.io.arrays import FloatArray
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.labs.features.frame_pairs import GREY_SIZE

@@ -12,7 +12,7 @@ from typing import NamedTuple, Self
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from pipelines.features.motion_windows import BLOCK_STEPS
+from pipelines.features.descriptors.motion_windows import BLOCK_STEPS
 from pipelines.io.arrays import Arrays, FloatArray, IntArray, below
 from pipelines.labs.events import tcn
 from pipelines.labs.events.feature_sets import FEATURE_SETS, MOTION, FeatureSet

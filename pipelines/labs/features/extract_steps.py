@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from pipelines.features.appearance import ImageEncoder, read_encoder
+from pipelines.features.descriptors.appearance import ImageEncoder, read_encoder
 from pipelines.io.command import Arguments, Output, run
 from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.io.progress import Progress

@@ -16,11 +16,11 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 from threadpoolctl import threadpool_limits  # type: ignore[import-untyped]
 
-from pipelines.features import motion_windows
-from pipelines.features.flow_histograms import cell_motion
-from pipelines.features.motion_grid import NUM_COLUMNS, NUM_DIRECTIONS, NUM_ROWS
-from pipelines.features.motion_volume import frame_size, open_motion, usual_fps
-from pipelines.features.motion_windows import (
+from pipelines.features.descriptors import motion_windows
+from pipelines.features.descriptors.flow_histograms import cell_motion
+from pipelines.features.descriptors.motion_grid import NUM_COLUMNS, NUM_DIRECTIONS, NUM_ROWS
+from pipelines.features.descriptors.motion_volume import frame_size, open_motion, usual_fps
+from pipelines.features.descriptors.motion_windows import (
     BLOCK_STEPS,
     STEADY_STEPS,
     STEP_TOLERANCE,

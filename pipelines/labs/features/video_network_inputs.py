@@ -14,8 +14,8 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
-from pipelines.features.motion_volume import open_motion
-from pipelines.features.motion_windows import STEP_TOLERANCE, step_of
+from pipelines.features.descriptors.motion_volume import open_motion
+from pipelines.features.descriptors.motion_windows import STEP_TOLERANCE, step_of
 from pipelines.io.arrays import FloatArray, GrayArray
 from pipelines.io.threads import in_chunks
 from pipelines.labs.features import frame_pairs

@@ -8,8 +8,8 @@ import numpy as np
 from msgspec.structs import replace
 from numpy.typing import NDArray
 
-from pipelines.features.appearance import ImageEncoder
-from pipelines.features.motion_volume import frame_size, open_motion
+from pipelines.features.descriptors.appearance import ImageEncoder
+from pipelines.features.descriptors.motion_volume import frame_size, open_motion
 from pipelines.io.arrays import Arrays, below, unit
 from pipelines.io.errors import ConfigError
 from pipelines.labs.classifiers.feature_classifier import Score

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from torch import Tensor, nn
 from torch.nn import functional
 
-from pipelines.features.network_encoder import VideoNetwork
+from pipelines.features.encoders.network_encoder import VideoNetwork
 from pipelines.labs.inference.model import Model
 from pipelines.models.heads import as_embedding, average_clips
 from pipelines.models.onnx_export import Signature, write_onnx

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from pipelines.features.network_config import NetworkConfig
+from pipelines.features.encoders.network_config import NetworkConfig
 from pipelines.io.provenance import NAME, code_version
 from pipelines.labs.events.detector import EventDetector
 from pipelines.labs.inference.event_member import EventsConfig

@@ -18,8 +18,8 @@ import numpy as np
 import safetensors.numpy
 from numpy.typing import NDArray
 
-from pipelines.features.encoder_names import MODEL_CONFIG
-from pipelines.features.network_config import NetworkConfig
+from pipelines.features.encoders.encoder_names import MODEL_CONFIG
+from pipelines.features.encoders.network_config import NetworkConfig
 from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import write_bytes
 from pipelines.io.code_loading import allowing_backbone

@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from pipelines.features.encoder_names import MODEL_CONFIG
-from pipelines.features.frozen_encoder import FrozenEncoder
-from pipelines.features.network_encoder import VideoNetwork
+from pipelines.features.encoders.encoder_names import MODEL_CONFIG
+from pipelines.features.encoders.frozen_encoder import FrozenEncoder
+from pipelines.features.encoders.network_encoder import VideoNetwork
 from pipelines.io.arrays import Arrays
 from pipelines.io.errors import ConfigError
 from pipelines.labs.classifiers.encoder_probes import PROBES

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Literal
 
-from pipelines.features.encoder_names import (
+from pipelines.features.encoders.encoder_names import (
     BUILTIN,
     MODEL_CONFIG,
     is_builtin,

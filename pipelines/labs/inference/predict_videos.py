@@ -7,8 +7,7 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from pipelines.features.encoder import Unusable
-from pipelines.features.table_store import (
+from pipelines.features.embedding.table_store import (
     FeatureTable,
     as_batch,
     as_text,
@@ -17,6 +16,7 @@ from pipelines.features.table_store import (
     with_texts,
     write_batches,
 )
+from pipelines.features.encoders.encoder import Unusable
 from pipelines.io.atomic import rewritten_path
 from pipelines.io.backups import back_up_file
 from pipelines.io.command import Arguments, Files, Output, log, run

@@ -8,7 +8,7 @@ from statistics import fmean
 import pandas as pd
 from sklearn.metrics import precision_recall_fscore_support
 
-from pipelines.features.encoder import Unusable
+from pipelines.features.encoders.encoder import Unusable
 from pipelines.features.evaluation.metrics import score_tests
 from pipelines.io.errors import DatasetError, MachineError, listed, warn_of_skipped
 from pipelines.io.progress import Progress

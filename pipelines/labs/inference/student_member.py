@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 import numpy as np
 
-from pipelines.features.windows import Part
+from pipelines.features.encoders.windows import Part
 from pipelines.io.arrays import Arrays, IntArray
 from pipelines.labs.classifiers.feature_classifier import Score
 from pipelines.labs.features import frame_pairs

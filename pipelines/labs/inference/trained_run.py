@@ -21,11 +21,11 @@ import numpy as np
 import pandas as pd
 from msgspec.structs import replace
 
-from pipelines.features.appearance import read_encoder
-from pipelines.features.encoder_names import predictions_of
+from pipelines.features.descriptors.appearance import read_encoder
+from pipelines.features.descriptors.motion_volume import frame_size
+from pipelines.features.encoders.encoder_names import predictions_of
+from pipelines.features.encoders.network_config import NetworkConfig
 from pipelines.features.evaluation.metrics import TestScore, score_tests
-from pipelines.features.motion_volume import frame_size
-from pipelines.features.network_config import NetworkConfig
 from pipelines.io.arrays import Arrays, below
 from pipelines.io.errors import ConfigError, ContractError, plural
 from pipelines.io.file_identity import file_digest

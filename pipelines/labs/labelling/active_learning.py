@@ -62,7 +62,7 @@ MIN_LOST = 2
 
 
 class Described(NamedTuple):
-    volume: FloatArray  # See `pipelines.features.motion_volume`.
+    volume: FloatArray  # See `pipelines.features.descriptors.motion_volume`.
     group: str  # Clips of one recording are held out together.
 
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from pipelines.features.motion_volume import read_motion
+from pipelines.features.descriptors.motion_volume import read_motion
 from pipelines.io.atomic import update_file
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError, listed
 from pipelines.labs.annotations.annotation_table import (

@@ -8,7 +8,7 @@ from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
-from pipelines.features.motion_volume import are_few_frames
+from pipelines.features.descriptors.motion_volume import are_few_frames
 from pipelines.io.csv_rows import TABLE_ENDINGS, beginning_of, has_columns
 from pipelines.io.errors import RECORDING_ERRORS, ConfigError
 from pipelines.labs.annotations.assumptions import warn_of_assumptions

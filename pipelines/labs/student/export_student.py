@@ -11,7 +11,7 @@ import numpy as np
 import pandas as pd
 import safetensors.torch
 
-from pipelines.features.appearance import spread
+from pipelines.features.descriptors.appearance import spread
 from pipelines.features.evaluation.metrics import paired_difference, score_tests
 from pipelines.io.arrays import Arrays
 from pipelines.io.atomic import write_bytes

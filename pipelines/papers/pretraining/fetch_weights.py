@@ -3,8 +3,8 @@
 from pathlib import Path
 from typing import Literal
 
-from pipelines.features.builtin import Builtin
-from pipelines.features.encoder_names import BUILTIN
+from pipelines.features.encoders.builtin import Builtin
+from pipelines.features.encoders.encoder_names import BUILTIN
 from pipelines.features.flow.raft import published_checkpoint
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, run

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from snakemake.io import ancient
 
-from pipelines.features.encoder_names import BUILTIN
+from pipelines.features.encoders.encoder_names import BUILTIN
 from pipelines.io.file_identity import digest_of
 from pipelines.models.hub import NAME_PATTERN
 from pipelines.runner.plan.flow import flow_of_edges

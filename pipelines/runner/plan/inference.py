@@ -4,7 +4,7 @@ import json
 from contextlib import suppress
 from pathlib import Path
 
-from pipelines.features.encoder_names import (
+from pipelines.features.encoders.encoder_names import (
     MODEL_CONFIG,
     is_builtin,
     is_model_folder,
@@ -127,7 +127,7 @@ def embed_shard(plan: Plan, features: str, dataset: str) -> Stage:
             settings | {"root": root, "encoder": model}, content=[root, *local_digests(model)]
         )
     if is_builtin(model):
-        from pipelines.features.builtin import VERSION  # slow to load
+        from pipelines.features.encoders.builtin import VERSION  # slow to load
 
         return Stage(settings | {"root": root}, content=[root, VERSION])
     if not only_embeds(model):

@@ -11,7 +11,7 @@ import pandas as pd
 import pytest
 
 from pipelines import inspect_videos
-from pipelines.features.builtin import Builtin
+from pipelines.features.encoders.builtin import Builtin
 from pipelines.features.inspection import report
 from pipelines.features.inspection.collection import Collection
 from pipelines.features.inspection.report import _without_path

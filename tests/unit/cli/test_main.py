@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from pipelines import find_events, time_budget
 from pipelines.cli import main
-from pipelines.features.encoder import Unusable
+from pipelines.features.encoders.encoder import Unusable
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError
 from pipelines.io.threads import num_processors
 from pipelines.labs.inference.model import Model, Prediction

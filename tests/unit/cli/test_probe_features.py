@@ -14,7 +14,7 @@ import torch
 from pipelines import evaluate, load_model
 from pipelines.cli import probe_clips, probe_features
 from pipelines.cli.main import build_parser, main
-from pipelines.features.network_encoder import NetworkEncoder, load_network
+from pipelines.features.encoders.network_encoder import NetworkEncoder, load_network
 from pipelines.io.code_loading import allowing_backbone
 from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.io.file_identity import file_digest

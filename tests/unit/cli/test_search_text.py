@@ -79,7 +79,7 @@ def test_a_moved_model_is_given_and_the_page_shows_the_text_as_it_is():
 
 
 def test_bad_input_is_refused_before_the_weights_are_loaded(monkeypatch):
-    monkeypatch.setattr("pipelines.features.frozen_encoder.load_encoder", None)
+    monkeypatch.setattr("pipelines.features.encoders.frozen_encoder.load_encoder", None)
 
     for arguments, fact in [
         (["--text", "a", "--in", "builtin.parquet"], "motion embed microsoft/xclip.* --every 1s"),

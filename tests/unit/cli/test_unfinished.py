@@ -9,7 +9,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from pipelines.features.encoder_description import Description
+from pipelines.features.encoders.encoder_description import Description
 from pipelines.io.errors import PipelineError
 from pipelines.io.system import lock
 from pipelines.labs.inference.model import Model, Prediction

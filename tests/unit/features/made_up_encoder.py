@@ -4,11 +4,11 @@ from pathlib import Path
 
 import numpy as np
 
-from pipelines.features.embed_videos import Request, embed_into
-from pipelines.features.encoder import Embedding, Encoder, Unusable
-from pipelines.features.encoder_description import Description
-from pipelines.features.feature_folder import FeatureFolder, array_names
-from pipelines.features.growing_table import GrowingTable
+from pipelines.features.embedding.embed_videos import Request, embed_into
+from pipelines.features.embedding.feature_folder import FeatureFolder, array_names
+from pipelines.features.embedding.growing_table import GrowingTable
+from pipelines.features.encoders.encoder import Embedding, Encoder, Unusable
+from pipelines.features.encoders.encoder_description import Description
 from pipelines.io.arrays import unit
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.video.video_paths import list_videos

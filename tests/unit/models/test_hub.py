@@ -12,7 +12,7 @@ import yaml
 from huggingface_hub import constants
 
 from pipelines.cli.train import write_settings
-from pipelines.features import fetch_encoder
+from pipelines.features.descriptors import fetch_encoder
 from pipelines.io.errors import PipelineError
 from pipelines.io.provenance import project_folder
 from pipelines.io.user_cache import FALLBACK

@@ -7,7 +7,7 @@ from pipelines.runner.installation import check_commands
 
 DEFAULT_MODEL = (
     *(
-        "features.describe_looks",
+        "features.descriptors.describe_looks",
         "labs.classifiers.classify_videos",
         "labs.inference.export_model",
     ),

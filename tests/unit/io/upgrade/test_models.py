@@ -9,7 +9,7 @@ import pytest
 import safetensors.numpy
 
 from pipelines import load_model
-from pipelines.features.motion_grid import SHAPE
+from pipelines.features.descriptors.motion_grid import SHAPE
 from pipelines.io.file_identity import file_digest
 from pipelines.io.upgrade import models
 from pipelines.io.upgrade.formats import NewerFormatError

@@ -86,6 +86,7 @@ def test_the_fields_change_only_with_the_format():
         ("clustering.assign_pseudolabels", "features.clustering.assign_pseudolabels"),
         ("student.label_with_teacher", "labs.student.label_with_teacher"),
         ("features.extract_steps", "labs.features.extract_steps"),
+        ("features.describe_motion", "features.descriptors.describe_motion"),
     ],
 )
 def test_a_table_that_a_moved_command_makes_again_keeps_its_digest(tmp_path, former, current):

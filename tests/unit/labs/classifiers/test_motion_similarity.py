@@ -3,7 +3,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from pipelines.features.motion_grid import MOTION, SHAPE, in_parts, mirrored
+from pipelines.features.descriptors.motion_grid import MOTION, SHAPE, in_parts, mirrored
 from pipelines.labs.classifiers import motion_match, motion_similarity
 from pipelines.labs.classifiers.feature_classifier import TrainingVideos
 from pipelines.labs.classifiers.motion_match import (

@@ -11,7 +11,7 @@ import pytest
 import torch
 from huggingface_hub import try_to_load_from_cache
 
-from pipelines.features.frozen_encoder import FrozenEncoder
+from pipelines.features.encoders.frozen_encoder import FrozenEncoder
 from pipelines.models.encoder_files import EncoderInput
 from pipelines.models.hub import REVISIONS
 

@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 import safetensors.numpy
 
-from pipelines.features.motion_windows import summaries
+from pipelines.features.descriptors.motion_windows import summaries
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.events.calibration import fit_calibration
 from pipelines.labs.events.decoding import DetectedEvent

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import safetensors.numpy
 
-from pipelines.features.motion_windows import NUM_SUMMARY
+from pipelines.features.descriptors.motion_windows import NUM_SUMMARY
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.events import fit_detector, tcn
 from pipelines.labs.events.detector import EventDetector

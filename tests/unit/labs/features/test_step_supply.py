@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 import safetensors.numpy
 
-from pipelines.features.appearance import ImageEncoder
+from pipelines.features.descriptors.appearance import ImageEncoder
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.provenance import results_version
 from pipelines.io.threads import CORE_LIMIT

@@ -8,7 +8,7 @@ import pytest
 import torch
 
 from pipelines.cli import main
-from pipelines.features.network_config import NetworkConfig
+from pipelines.features.encoders.network_config import NetworkConfig
 from pipelines.io.file_identity import digest_of
 from pipelines.labs.inference.model import Model, ModelConfig
 from pipelines.labs.inference.model_folder import packed, write_model

@@ -7,7 +7,7 @@ import onnx
 import onnxruntime
 import pytest
 
-from pipelines.features.windows import Window
+from pipelines.features.encoders.windows import Window
 from pipelines.labs.inference.export_model import measured_speed
 from pipelines.labs.inference.export_onnx import export_onnx
 from pipelines.labs.inference.model_folder import is_exported_onnx

@@ -2,7 +2,7 @@ import pytest
 
 from pipelines import load_model
 from pipelines.cli.main import build_parser, main
-from pipelines.features.encoder_names import only_embeds
+from pipelines.features.encoders.encoder_names import only_embeds
 from pipelines.io.errors import ConfigError, ContractError
 from pipelines.io.provenance import written_by
 from pipelines.labs.inference import model_folder, trained_run, training_clips

@@ -6,7 +6,7 @@ import pandas as pd
 import pytest
 
 from pipelines import find_events
-from pipelines.features.table_store import open_tables
+from pipelines.features.embedding.table_store import open_tables
 from pipelines.io.errors import ConfigError
 from pipelines.labs.inference.model import Prediction
 from pipelines.labs.inference.predict_videos import (

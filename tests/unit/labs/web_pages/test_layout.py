@@ -11,9 +11,9 @@ import pandas as pd
 import pytest
 
 from pipelines import agreement, time_budget
+from pipelines.features.embedding.search import Match, Ranking, Results, search_page
 from pipelines.features.evaluation.intervals import Interval
 from pipelines.features.reports.clips import rendered
-from pipelines.features.search import Match, Ranking, Results, search_page
 from pipelines.io.parquet import write_table
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.events import tested_recordings

@@ -1,0 +1,1 @@
+"""Tables and folders of features, their search and the linear probe."""

@@ -1,0 +1,1 @@
+"""The models that turn a video into vectors, behind one interface."""

@@ -20,14 +20,12 @@ from pipelines.features.embedding.table_store import (
     Batch,
     FeatureTable,
     as_batch,
-    table_schema,
     write_batches,
 )
 from pipelines.features.encoders.encoder import Embedding
 from pipelines.video.video_versions import UNKNOWN
 
 SCORES = Path(__file__).resolve().parents[1] / "scores"
-SCHEMA = table_schema(has_classes=False)
 
 
 def mixtures(source: Path, num_rows: int) -> Iterator[Batch]:
@@ -36,14 +34,14 @@ def mixtures(source: Path, num_rows: int) -> Iterator[Batch]:
         weights = rng.dirichlet([1, 1, 1], BATCH_SIZE).astype(np.float32)[..., None]
         vectors = normalize((weights * rng.choice(real, (BATCH_SIZE, 3))).sum(axis=1))
         rows = [Embedding(f"videos/{start + n}.mp4", vector) for n, vector in enumerate(vectors)]
-        yield as_batch([(row, UNKNOWN) for row in rows], SCHEMA)
+        yield as_batch([(row, UNKNOWN) for row in rows])
 
 
 def main(source: Path, work: Path) -> None:
     rows = []
     for num_rows in (10_000, 100_000):
         if not (table := work / f"{num_rows}.parquet").exists():
-            write_batches(table, mixtures(source, num_rows), SCHEMA, FeatureTable(source).stamp)
+            write_batches(table, mixtures(source, num_rows), FeatureTable(source).record)
         command = [sys.executable, "-m", "pipelines.cli.main", "inspect", table, "--cores", "1"]
         process = subprocess.Popen([*command, "-o", table.with_suffix(".html")])
         _, status, usage = os.wait4(process.pid, 0)

@@ -71,6 +71,7 @@ from pipelines.features.encoders.encoder_names import (
 from pipelines.io.atomic import check_writable, explained_full_disk, write_bytes
 from pipelines.io.errors import (
     ConfigError,
+    MachineError,
     PipelineError,
     as_command,
     listed,
@@ -355,7 +356,7 @@ def _predict(args: argparse.Namespace) -> None:
 
 def _embed(args: argparse.Namespace) -> None:
     from pipelines.features.embedding.embed_videos import Request, embed_into
-    from pipelines.features.embedding.feature_folder import SETTINGS, FeatureFolder, array_names
+    from pipelines.features.embedding.feature_folder import SETTINGS, FeatureFolder
     from pipelines.features.embedding.growing_table import GrowingTable
 
     out, videos = args.out, args.videos
@@ -367,18 +368,19 @@ def _embed(args: argparse.Namespace) -> None:
     request = Request(_load_for_videos(args), args.every, args.shown)
     if is_table(out):
         with GrowingTable(out, request) as table:
-            table.read_journal(videos)
             problems = embed_into(table, videos)
             summary = f"{out}: {plural(table.merge(), 'embedding')}"
-            _report_skipped([*problems.values()], len(videos))
     else:
-        folder = FeatureFolder(out, request, array_names(videos, args.given_paths))
+        folder = FeatureFolder(out, request, videos, args.given_paths)
         problems = embed_into(folder, videos)
-        _report_skipped([*problems.values()], len(videos))
+        folder.remove_replaced()
         summary = (
             f"{out}: {plural(len(videos) - len(problems), 'array')} of shape (segments, features)\n"
             f"Row t is centred at (t + 0.5) * {args.every:g} s; see {out / SETTINGS}"
         )
+    _report_skipped([*problems.values()], len(videos))
+    if failures := [error for error in problems.values() if isinstance(error, MachineError)]:
+        raise MachineError(f"{out} lacks {plural(len(failures), 'video')}: {failures[0]}")
     print_line(summary)
 
 

@@ -92,7 +92,9 @@ def probe_table(
                 f"{name}: expected a row for each clip in its present version, found "
                 f"{len(vectors)} of {len(clips)}, and none for {dataset.root / clip.path}"
             )
-    baselines, skipped = embed_clips(_baselines(), dataset.root, clips)
+    # A table of `builtin` would be its own baseline.
+    encoders = [one for one in _baselines() if not one.description.is_comparable(description)]
+    baselines, skipped = embed_clips(encoders, dataset.root, clips)
     dataset.skipped.update(skipped)
     evaluation = probe_embeddings(with_half({name: vectors} | baselines, description, by), dataset)
     knows_videos = knows_videos and is_ours and bool(checkpoint or is_published)

@@ -29,16 +29,28 @@ def _record_path(path: Path) -> Path:
     return sibling(path.parent / RECORDS / path.name, f"{path.name}.written")
 
 
+def recorded_origin(path: Path) -> dict[str, Any]:
+    """Return a file's origin without reading the file for edits; {} if either is missing."""
+    with suppress(FileNotFoundError, ValueError, KeyError, TypeError):
+        if path.is_file():
+            return dict(json.loads(_record_path(path).read_bytes())["origin"])
+    return {}
+
+
 def list_origins(folder: Path) -> Iterator[tuple[Path, dict[str, Any]]]:
-    """Yield the files below a folder that have an origin, without checking them for edits."""
+    """Yield the files below a folder with their `recorded_origin`, if they have one."""
     for record in folder.glob(f"**/{RECORDS}/*.written"):
-        with suppress(FileNotFoundError, ValueError, KeyError, TypeError):
-            yield record.parents[1] / record.stem, dict(json.loads(record.read_bytes())["origin"])
+        if origin := recorded_origin(path := record.parents[1] / record.stem):
+            yield path, origin
 
 
 def adopt_file(source: Path, path: Path, origin: Mapping[str, Any]) -> None:
-    """Rename a finished file to `path`, or keep it there, and record it like `write_files`."""
-    record = {"sha256": file_digest(source), "origin": origin}
+    """Rename a finished file to `path`, and record it like `write_files`.
+
+    A file that is already there only gets the new origin, and is not read.
+    """
+    stored = json.loads(_record_path(path).read_bytes()) if source == path else {}
+    record = {"sha256": stored.get("sha256") or file_digest(source), "origin": origin}
     with atomic_path(_record_path(path)) as partial:
         partial.write_bytes(json.dumps(record).encode())
         if source != path:

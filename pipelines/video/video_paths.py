@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.atomic import decoded
-from pipelines.io.errors import ConfigError
+from pipelines.io.errors import ConfigError, listed
 from pipelines.io.system import IS_WINDOWS, slashed
 from pipelines.video.frame_folders import frames_in
 from pipelines.video.pause_setting import PAUSES_FILE
@@ -35,10 +35,44 @@ def listed_paths(paths: Sequence[str]) -> list[str]:
     """Replace text files with the paths in their lines, if all paths are text files."""
     if not all(path.lower().endswith(LIST_SUFFIX) and Path(path).is_file() for path in paths):
         return [*paths]
-    texts = (decoded(path, path.read_bytes(), ConfigError)[0] for path in map(Path, paths))
-    if not (lines := [line for text in texts for line in re.split("[\r\n]", text) if line.strip()]):
+    if not (videos := [video for path in paths for video in _read_list(Path(path))]):
         raise ConfigError(f"expected the paths of videos in {', '.join(paths)}, found none")
-    return lines
+    return videos
+
+
+def _read_list(path: Path) -> list[str]:
+    """Read paths that all start in the working directory, or all in the list's folder."""
+    lines = re.split(r"\r\n?|\n", decoded(path, path.read_bytes(), ConfigError)[0])
+    readings = [
+        {number: _listed_file(line, folder) for number, line in enumerate(lines, 1) if line.strip()}
+        for folder in ([""] if path.parent.samefile(".") else ["", str(path.parent)])
+    ]
+    files, *others = sorted(readings, key=lambda reading: [*reading.values()].count(None))
+    if missing := [number for number, file in files.items() if file is None]:
+        more = f"; see also line {listed([*map(str, missing[1:])], 5)}" if missing[1:] else ""
+        raise ConfigError(
+            f"{path} line {missing[0]}: expected a file or folder, from here or from the list's "
+            f"folder, found none for {lines[missing[0] - 1].strip()!r}{more}"
+        )
+    for number, other in others[0].items() if others and None not in others[0].values() else ():
+        if other and other != files[number] and not Path(other).samefile(files[number] or ""):
+            raise ConfigError(
+                f"{path} line {number}: expected one file, found {files[number]} and {other}. "
+                "Write absolute paths, or run the command in the list's folder"
+            )
+    return [file for file in files.values() if file]
+
+
+def _listed_file(line: str, folder: str) -> str | None:
+    """Return the file that a line names; "" for a comment, and None if there is no such file."""
+    texts = [line.strip()]
+    while number := re.search(r"[\s,;]+-?\d+$", texts[-1]):  # A class, as in UCF101's lists.
+        texts.append(texts[-1][: number.start()])
+    for name in (line, *(text.strip("\"'").replace("\\", "/") for text in texts)):
+        file = os.path.join(folder, os.path.expanduser(name))  # noqa: PTH111, PTH118 - for speed
+        if name and "\0" not in name and os.access(file, os.F_OK):
+            return file
+    return "" if texts[0].startswith("#") else None
 
 
 def list_videos(

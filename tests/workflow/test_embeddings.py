@@ -38,10 +38,12 @@ def test_edits_of_a_dataset_embed_only_new_videos(workspace, make_video):
     assert_like_the_command(work, TABLE)
     make_video(work.folder / "pool/4.avi", seed=4)
     assert [rule for rule, _ in work.plan(TABLE)].count("embed_shard") == 1
-    # Spoil the cached vectors, to see which ones are computed again.
+    # Negate the cached vectors, to see which ones are computed again.
     for path in work.folder.glob("scratch/embeddings/*/pool/*.parquet"):
         cached = pd.read_parquet(path)
-        cached.assign(embedding=cached["embedding"] * 2).to_parquet(path)
+        cached.assign(embedding=cached["embedding"] * -1).to_parquet(path)
+    rows = pd.read_parquet(work.folder / TABLE)
+    rows.assign(label=rows["video_id"]).to_parquet(work.folder / TABLE)
     (work.folder / "pool/0.avi").unlink()
     (work.folder / "pool/1.avi").rename(work.folder / "pool/renamed.avi")
 
@@ -50,10 +52,13 @@ def test_edits_of_a_dataset_embed_only_new_videos(workspace, make_video):
     work.make(TABLE)
 
     rows = pd.read_parquet(work.folder / TABLE)
-    lengths = {
-        Path(row.video).stem: round(np.linalg.norm(row.embedding)) for row in rows.itertuples()
-    }
-    assert lengths == {"2": 2, "3": 2, "renamed": 2, "4": 1}
+    assert sorted(rows["label"].dropna()) == [f"pool/{number}.avi" for number in (1, 2, 3)]
+    assert rows.set_index("video_id")["label"]["pool/renamed.avi"] == "pool/1.avi"
+    vectors = load_model("builtin").embed([(work.folder / TABLE).parent / v for v in rows["video"]])
+    signs = (np.stack(rows["embedding"]) * vectors).sum(axis=1).round()
+    assert {Path(video).stem for video in rows["video"][signs < 0]} == {"2", "3", "renamed"}
+    assert len(rows) == 4
+    assert [*work.folder.glob("results/former/embeddings/**/pool.parquet")]  # with 0.avi's label
     assert not work.plan(TABLE)
 
 

@@ -54,6 +54,11 @@ class Request(NamedTuple):
                 "same MODEL, --every and --shown, choose another -o, or delete this one"
             )
 
+    def as_record(self) -> dict[str, Any]:
+        """Return what each row of a table records."""
+        values = self.segments() | self.encoder.class_settings
+        return self.encoder.description.as_record() | {"request": values}
+
     def key(self, content: str = "") -> str:
         """Hash this request, and optionally the digest of a video."""
         description = self.encoder.description
@@ -81,7 +86,10 @@ class Output(Protocol):
 def embed_into(
     output: Output, videos: Sequence[str], num_threads: int | None = None
 ) -> dict[str, PipelineError]:
-    """Bring the videos' rows up to date; return the error of each video that can't be embedded."""
+    """Bring the videos' rows up to date; return the error of each video that can't be embedded.
+
+    A `MachineError` among them is no fault of its video: save the other rows, and then raise it.
+    """
     encoder, every, shown = output.request
     pending = [
         video

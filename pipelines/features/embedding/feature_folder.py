@@ -9,9 +9,9 @@ import json
 import logging
 import os
 import shutil
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Mapping, Sequence, Set
 from contextlib import suppress
-from functools import cached_property
 from pathlib import Path
 from typing import IO, Any, cast
 
@@ -35,6 +35,7 @@ from pipelines.io.written_files import (
     has_signature,
     list_origins,
     origin_of,
+    recorded_origin,
     remove_file,
 )
 from pipelines.video.video_paths import locator
@@ -47,77 +48,99 @@ ROW_TIMES = "row t is the segment from t * every_seconds to (t + 1) * every_seco
 HEADER_BYTES = 128  # Of a .npy file with two axes.
 
 
-def array_names(videos: Sequence[str], arguments: Sequence[str]) -> dict[str, str]:
-    """Map each video to a .npy name: its path relative to the folder in `arguments` above it."""
-    folders = {Path(path) for path in arguments if Path(path).is_dir()}
-    names, owners = {}, dict[str, str]()
-    for video in videos:
-        path = Path(video)
-        above = (folder for folder in reversed(path.parents) if folder in folders)
-        root = next(
-            (folder for folder in above if ".." not in path.relative_to(folder).parts), None
-        )
-        name = path.relative_to(root) if root else Path(Path(absolute(path)).name)
-        names[video] = f"{(name if path.is_dir() else name.with_suffix('')).as_posix()}.npy"
-        # Some file systems ignore case.
-        if (owner := owners.setdefault(names[video].casefold(), video)) != video:
-            raise ConfigError(
-                f"expected videos with different names, found {owner} and {video}, which would "
-                f"both be {names[video]}. Name a folder that has both in subfolders, or rename one"
-            )
-    return names
-
-
 class FeatureFolder:
-    """An `Output`. Several commands may write to it at once, if they embed different videos."""
+    """An `Output` for `videos`, which the paths in `arguments` have named.
 
-    def __init__(self, path: Path, request: Request, names: Mapping[str, str]) -> None:
-        self.path, self.request, self._names = path, request, names
-        self._parts = path / RECORDS / "unfinished"
+    Several commands may write to it at once, if they embed different videos.
+    """
+
+    def __init__(
+        self, path: Path, request: Request, videos: Sequence[str], arguments: Sequence[str] = ()
+    ) -> None:
+        self.path, self.request, self._locate = path, request, locator()
+        self._parts, self._replaced = path / RECORDS / "unfinished", path / RECORDS / "replaced"
         self._settings = {"model": request.encoder.description.digest, **request.segments()}
         self._check_settings()
+        self._by_digest = defaultdict[str, list[Path]](list)
+        self._by_owner = defaultdict[str, list[Path]](list)
+        for array, origin in sorted(list_origins(path), key=lambda pair: -len(pair[0].parts)):
+            if "relative_video" in origin:
+                self._by_digest[origin["digest"]].append(array)
+                if array.suffix == ".npy":
+                    self._by_owner[self._locate(_owner(array, origin))].append(array)
+        self._arrays = self._name_arrays(videos, arguments)
+
+    def _name_arrays(self, videos: Sequence[str], arguments: Sequence[str]) -> dict[str, Path]:
+        """Return each video's array: the one that it has, or else its path from a root folder.
+
+        The roots of earlier arrays come first, then the folders that were given, and then the
+        common folder of the other videos.
+        """
+        used_roots = {
+            Path(*Path(owner).parts[: len(self.path.parts) - len(array.parts)])
+            for owner, (array, *_) in self._by_owner.items()
+        }
+        given_roots = {Path(absolute(path)) for path in arguments if Path(path).is_dir()}
+        paths = {video: Path(absolute(video)) for video in videos}
+        if loose := [path.parent for path in paths.values() if not _below(path, given_roots)]:
+            with suppress(ValueError):  # They are on several drives.
+                loose = [Path(os.path.commonpath(loose))]
+        arrays, owners = {}, dict[str, str]()
+        for video, path in paths.items():
+            name = _below(path, used_roots) or _below(Path(self._locate(video)), used_roots)
+            name = name or _below(path, given_roots) or _below(path, {*loose}) or path
+            new = self.path / f"{name if path.is_dir() else name.with_suffix('')}.npy"
+            arrays[video] = next(iter(self._by_owner[self._locate(video)]), new)
+            # Some file systems ignore case.
+            if (owner := owners.setdefault(str(arrays[video]).casefold(), video)) != video:
+                raise ConfigError(
+                    f"expected videos with different names, found {owner} and {video}, which would "
+                    f"both be {arrays[video]}. Rename one, or name a folder that has both in "
+                    "subfolders, with a new -o"
+                )
+        return arrays
 
     def stored_version(self, video: str) -> Version:
         """Also raise a ConfigError if the video's array would overwrite another file."""
-        path = self.path / self._names[video]
-        origin = origin_of(path) or {}
+        origin = recorded_origin(path := self._arrays[video])
         check_output(path, lambda _: "video" in origin)
-        if origin and not _is_successor(video, path, origin):
-            version = version_of(video, Version(*array_version(origin, path, video)))
-            if not version.digest.startswith(origin["digest"]):
+        version = Version(*array_version(origin, path, video))
+        owner = self._locate(_owner(path, origin) if origin else video)
+        if owner != self._locate(video):
+            is_gone = not Path(owner).exists()
+            is_successor = is_gone and Path(owner).parent == Path(self._locate(video)).parent
+            if not (is_successor or version_of(video, version).digest.startswith(version.digest)):
                 raise ConfigError(
                     f"{path} has the features of {origin['video']}, and would be overwritten with "
                     f"those of {video}. Rename one of the videos, or choose another -o"
                 )
-        is_comparable = self._settings.items() <= origin.items()
-        return Version(*array_version(origin, path, video)) if is_comparable else UNKNOWN
+            if is_gone:  # Without its ctime the status is outdated, so the new path gets recorded.
+                version = version._replace(status=version.status.partition(";")[0])
+        return version if self._settings.items() <= origin.items() else UNKNOWN
 
     def reuse(self, video: str, version: Version) -> bool:
-        path, stored = self.path / self._names[video], self.stored_version(video)
+        path, stored = self._arrays[video], self.stored_version(video)
         if stored.digest == version.digest:
             with suppress(PipelineError):  # A finished folder may be read-only.
                 if stored != version:
                     adopt_file(path, path, self._origin(video, version))
             return True
-        source = self._arrays_by_digest.get(version.digest)
-        origin = (source and origin_of(source)) or {}
-        if (
-            not source
-            or not (self._settings | {"digest": version.digest}).items() <= origin.items()
-        ):
-            return False
-        with atomic_path(copy := self._parts / f"{os.getpid()}-{_tag(path)}") as partial:
-            shutil.copyfile(source, partial)
-        self._publish(copy, video, version)
-        self._arrays_by_digest[version.digest] = path
-        if not any(map(os.path.exists, _owner_paths(source, origin))):
-            remove_file(source)
-            log.info(f"{source} is now {path}, since its video was renamed")
-        return True
+        check_output(path, lambda file: bool(origin_of(file)))
+        expected = (self._settings | {"digest": version.digest}).items()
+        for source in self._by_digest[version.digest]:
+            if expected <= (origin := origin_of(source) or {}).items():
+                with atomic_path(copy := self._parts / f"{os.getpid()}-{_tag(path)}") as partial:
+                    shutil.copyfile(source, partial)
+                self._publish(copy, video, version)
+                if not Path(_owner(source, origin)).exists():
+                    remove_file(source)
+                    log.info(f"{source} is now {path}, since its video was renamed")
+                return True
+        return False
 
     def save(self, video: str, version: Version, rows: RowSource) -> None:
         """Append to a partial array, whose header gets the number of rows at the end."""
-        key, tag = self.request.key(version.digest), _tag(self.path / self._names[video])
+        key, tag = self.request.key(version.digest), _tag(self._arrays[video])
         lock = open_locked(lock_path := self._parts / f"{key}.lock")
         try:
             partial = next(self._parts.glob(f"{key}-*"), self._parts / f"{key}-{tag}")
@@ -146,19 +169,30 @@ class FeatureFolder:
             remove_locked(lock_path, lock)
 
     def discard(self, video: str) -> None:
-        remove_file(path := self.path / self._names[video])
-        self._remove_parts(path)
+        self._set_aside(video)
+        self._remove_parts(self._arrays[video])
 
-    @cached_property
-    def _arrays_by_digest(self) -> dict[str, Path]:
-        return {origin.get("digest", ""): path for path, origin in list_origins(self.path)}
+    def remove_replaced(self) -> None:
+        """Delete the arrays of replaced videos, which no other video has taken."""
+        shutil.rmtree(self._replaced, ignore_errors=True)
+
+    def _set_aside(self, video: str) -> None:
+        """Keep a video's outdated arrays until the command ends, in case videos were swapped."""
+        for array in {self._arrays[video], *self._by_owner.pop(self._locate(video), ())}:
+            if origin := origin_of(array):
+                adopt_file(array, kept := self._replaced / _tag(array), origin)
+                self._by_digest[origin["digest"]].append(kept)
+                remove_file(array)
 
     def _origin(self, video: str, version: Version) -> dict[str, Any]:
-        locations = _locations(video, self.path / self._names[video])
-        return self._settings | version._asdict() | locations
+        """Record a video's absolute and relative path, so that it is recognised after a move."""
+        paths = absolute(video), relative(video, self._arrays[video].parent)
+        return self._settings | version._asdict() | {"video": paths[0], "relative_video": paths[1]}
 
     def _publish(self, array: Path, video: str, version: Version) -> None:
-        adopt_file(array, path := self.path / self._names[video], self._origin(video, version))
+        self._set_aside(video)
+        adopt_file(array, path := self._arrays[video], self._origin(video, version))
+        self._by_digest[version.digest].append(path)
         self._remove_parts(path)
 
     def _remove_parts(self, array: Path) -> None:
@@ -201,19 +235,13 @@ def _write_header(file: IO[bytes], num_rows: int, width: int) -> None:
     npy.write_array_header_1_0(file, {"descr": "<f4", "fortran_order": False, "shape": shape})
 
 
-def _owner_paths(array: Path, origin: Mapping[str, Any]) -> list[str]:
-    """Return where an array's video was, and where it is if both have moved together."""
-    return [origin["video"], absolute(array.parent / origin["relative_video"])]
+def _below(path: Path, roots: Set[Path]) -> Path | None:
+    """Return a path from the outermost of the `roots` above it."""
+    return next((path.relative_to(root) for root in path.parents[::-1] if root in roots), None)
 
 
-def _is_successor(video: str, array: Path, origin: Mapping[str, Any]) -> bool:
-    """Return whether a video is an array's owner, or has replaced it in its folder."""
-    locate = locator()
-    location, owners = locate(video), [*map(locate, _owner_paths(array, origin))]
-    is_beside = Path(location).parent in [Path(owner).parent for owner in owners]
-    return location in owners or (is_beside and not any(map(os.path.exists, owners)))
-
-
-def _locations(video: str, array: Path) -> dict[str, str]:
-    """Return a video's absolute and relative path, so that it is recognised after a move."""
-    return {"video": absolute(video), "relative_video": relative(video, array.parent)}
+def _owner(array: Path, origin: Mapping[str, Any]) -> str:
+    """Return the path of an array's video, whether or not they have moved together."""
+    beside = absolute(array.parent / origin["relative_video"])
+    has_moved_alone = not Path(beside).parent.exists() and Path(origin["video"]).parent.exists()
+    return str(origin["video"]) if has_moved_alone else beside

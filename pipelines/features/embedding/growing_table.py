@@ -2,16 +2,22 @@
 
 The folder `TABLE.parts/` has numbered tables of finished videos. For each unfinished recording, a
 subfolder has tables of its segments so far, each named by the index of its first row.
+
+Rows belong to a video's content. Those that lose their file go to `TABLE.replaced/` if they have a
+user's cells, and come back when that content is embedded again.
 """
 
 import json
 import logging
+import re
 import shutil
 import sqlite3
 import time
+import uuid
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
+from itertools import chain
 from pathlib import Path
 from typing import Any, Self
 
@@ -20,36 +26,44 @@ from pipelines.features.embedding.table_store import (
     BATCH_SIZE,
     Batch,
     FeatureTable,
+    Fields,
     as_batch,
     as_path,
     as_text,
+    has_cells,
     has_embeddings,
-    table_schema,
-    with_cells,
     with_texts,
     write_batches,
 )
 from pipelines.features.encoders.encoder import Embedding
-from pipelines.io.atomic import rename, sibling
+from pipelines.io.atomic import (
+    check_writable,
+    is_writable,
+    link_target,
+    open_locked,
+    remove_locked,
+    rewritten_path,
+    sibling,
+)
 from pipelines.io.errors import PipelineError
-from pipelines.io.file_identity import digest_of
+from pipelines.io.file_identity import digest_of, file_key
 from pipelines.io.progress import RESULTS_SAVED
+from pipelines.io.upgrade.video_versions import short_version
 from pipelines.io.written_files import check_output
-from pipelines.video.unfinished import Unfinished
 from pipelines.video.video_paths import locator
-from pipelines.video.video_versions import UNKNOWN, Version
+from pipelines.video.video_versions import UNKNOWN, Version, is_replaced
 
 SAVE_SECONDS = 20.0
-# An index on disk, with an entry for each video: `stored` is its path in the table number `file`,
-# and `name` its path in the output. An entry without a `location` is only there to be reused.
-_INDEX = """
-    CREATE TABLE videos (file, stored, digest, status, name, location UNIQUE);
+# An index on disk, with an entry for each video: `stored` names its rows in the table number
+# `file`, and `name` is its path in the output. An entry without a `location` is only there to be
+# reused. `is_stray` marks a video that the table has left behind, and that this command didn't get.
+_TABLE = "CREATE TABLE videos (file, stored, digest, status, name, location, video_id, is_stray)"
+_INDEXES = """
     CREATE INDEX by_digest ON videos (digest);
     CREATE INDEX by_file ON videos (file, stored);
+    CREATE INDEX by_location ON videos (location);
 """
-_INSERT = "INSERT OR REPLACE INTO videos VALUES (?, ?, ?, ?, ?, ?)"
-
-type AddedCells = dict[tuple[str, float | None], Batch]
+_INSERT = "INSERT INTO videos VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
 
 log = logging.getLogger(__name__)
 
@@ -57,80 +71,92 @@ log = logging.getLogger(__name__)
 class GrowingTable:
     """An `Output`. As a context manager it locks the table; only `merge` changes it.
 
-    `donors` are other tables of the same request, whose rows may be reused. `stamp` is a job's
-    provenance.
+    `stamp` is a job's provenance.
     """
 
-    def __init__(
-        self,
-        path: Path,
-        request: Request,
-        donors: Sequence[Path] = (),
-        stamp: Mapping[str, str] = {},
-    ) -> None:
-        self._stamp = stamp
-        self.path, self.request, self._donors = path, request, donors
-        self._parts = sibling(path, f"{path.name}.parts")
-        self._schema = table_schema(bool(request.encoder.description.classes))
+    def __init__(self, path: Path, request: Request, stamp: Mapping[str, str] = {}) -> None:
+        self.path, self.request, self._stamp = path, request, stamp
+        self._parts, self._replaced = self._sibling("parts"), self._sibling("replaced")
         self._tables: list[FeatureTable] = []
+        self._added: Fields = []
         self._unsaved: list[tuple[Embedding, Version]] = []
-        self._journaled: dict[str, list[Embedding]] = {}
-        self._saved_at, self._locate, self._is_changed = time.monotonic(), locator(), False
+        self._saved_at, self._locate = time.monotonic(), locator()
+        self._is_changed = self._has_strays = self._keeps_all = self._is_writable = False
 
     def __enter__(self) -> Self:
         check_output(self.path, has_embeddings)
         with ExitStack() as stack:
-            journal = Unfinished(self.path, self.request.encoder.result_type)
-            self._journal = stack.enter_context(journal)
+            stack.callback(remove_locked, lock := self._sibling("unfinished"), open_locked(lock))
             self._index = stack.enter_context(closing(sqlite3.connect("")))
-            self._index.executescript(_INDEX)
-            for donor in self._donors:
-                self._open(donor, is_donor=True)
-            if self.path.exists() and self.path.stat().st_size:
-                for field in self._open(self.path).added_fields():
-                    self._schema = self._schema.append(field)
-            for part in self._finished_parts():
+            self._index.execute(_TABLE)
+            self._opened_key, self._num_rows = file_key(self.path), 0
+            for file in _numbered(self._replaced):
+                with suppress(PipelineError):  # They may be from a table that was deleted since.
+                    self.add_donor(file)
+            if self._opened_key and self._opened_key.size_bytes:
+                table = self._open(self.path)
+                next(table.batches(), None)  # Refuse edited columns before any work.
+                self._added, self._num_rows = table.added_fields(), table.num_rows
+                self._is_writable = is_writable(self.path)  # If not, it may still be complete.
+                self._is_changed = table.is_outdated and self._is_writable
+            self._index.executescript(_INDEXES)  # Adding rows would be slower with them.
+            for part in _numbered(self._parts):
                 self._open(part)
             self._stack = stack.pop_all()
         return self
 
-    def __exit__(self, kind: Any, *error: Any) -> None:  # noqa: ANN401 - those of the protocol
+    def __exit__(self, *error: Any) -> None:  # noqa: ANN401 - those of the protocol
         with suppress(PipelineError):  # The disk may be full.
             self._save_part()
         if any(self._parts.glob("**/[0-9]*.parquet")):
             log.warning(f"Unfinished work is saved in {self._parts}; embed its videos to resume")
-        self._stack.__exit__(kind, *error)
+        self._stack.close()
 
-    def read_journal(self, videos: Sequence[str]) -> None:
-        """Take over the results that an earlier release saved in `TABLE.unfinished`."""
-        encoder, every, shown = self.request
-        settings = {"model": encoder.description.digest, "every": every, "shown": shown}
-        self._journaled = self._journal.begin(videos, **settings)
+    def add_donor(self, path: Path) -> None:
+        """Reuse the rows of another table of this request, which must not change meanwhile."""
+        self._open(path, is_donor=True)
 
     def stored_version(self, video: str) -> Version:
-        query = "SELECT digest, status FROM videos WHERE location = ?"
-        entry = self._index.execute(query, [self._location(video)]).fetchone()
-        return Version(*entry) if entry else UNKNOWN
+        location = [self._location(video)]
+        if self._has_strays:
+            self._index.execute("UPDATE videos SET is_stray = 0 WHERE location = ?", location)
+        query = "SELECT DISTINCT digest, status FROM videos WHERE location = ?"
+        versions = self._index.execute(query, location).fetchall()
+        return Version(*versions[0]) if len(versions) == 1 else UNKNOWN
 
     def reuse(self, video: str, version: Version) -> bool:
         if version == self.stored_version(video):
             return True
-        location = self._location(video)
-        query = "SELECT file, stored, name, location FROM videos WHERE digest = ? "
-        query += "ORDER BY location IS ? DESC LIMIT 10"
-        if not (sources := self._index.execute(query, [version.digest, location]).fetchall()):
-            if self.request.every or video not in self._journaled:
-                return False
-            self.save(video, version, lambda _: self._journaled[video])
+        location, name = self._location(video), as_text(video)
+        query = "UPDATE videos SET status = ? WHERE location = ? AND digest = ?"
+        if self._index.execute(query, [version.status, location, version.digest]).rowcount:
+            self._is_changed |= self._is_writable
+            self._release(location, but=version.digest)
             return True
-        file, stored, *_ = sources[0]
-        if sources[0][3] != location:  # If the video was renamed, its rows follow it.
-            gone = (old for *_, name, old in sources if old and not Path(as_path(name)).exists())
-            self._release(next(gone, ""))
+        check_writable(self.path)
+        if not (source := self._find_source(version)):
+            return False
         self._release(location)
-        self._index.execute(_INSERT, [file, stored, *version, as_text(video), location])
+        self._index.execute(_INSERT, [*source, *version, name, location, name, False])
         self._is_changed = True
         return True
+
+    def _find_source(self, version: Version) -> tuple[int, str] | None:
+        """Return the rows of this content. A renamed video takes its own, with the user's cells."""
+        query = """
+            SELECT DISTINCT file, stored, digest, status, name, location, is_stray FROM videos
+            WHERE digest = ? OR (digest = ? AND status GLOB ?) ORDER BY file DESC LIMIT 100
+        """
+        entries = self._index.execute(query, [version.digest, *short_version(*version)]).fetchall()
+        for file, stored, digest, status, name, location, is_stray in entries:
+            if file < entries[0][0]:  # The cells of an earlier table may be outdated.
+                break
+            is_gone = not location or is_stray or not Path(as_path(name)).exists()
+            if is_gone or is_replaced(as_path(name), Version(digest, status)):
+                query = "DELETE FROM videos WHERE file = ? AND stored = ? AND location IS ?"
+                self._index.execute(query, [file, stored, location])
+                return file, stored
+        return entries[0][:2] if entries else None
 
     def save(self, video: str, version: Version, rows: RowSource) -> None:
         if self.request.every:
@@ -145,39 +171,69 @@ class GrowingTable:
         self._remove_segments(video)
 
     def keep_only(self, videos: Sequence[str]) -> None:
-        """Drop the rows of all other videos."""
+        """Move the rows of all other videos to `TABLE.replaced/`."""
         self._save_part()
         query = "UPDATE videos SET location = NULL WHERE location NOT IN "
         locations = json.dumps([*map(self._location, videos)])
         self._index.execute(f"{query}(SELECT value FROM json_each(?))", [locations])
-        self._is_changed = True
+        self._is_changed = self._keeps_all = True
 
     def merge(self) -> int:
         """Write the table if it has changed, and delete its parts; return its number of rows."""
         self._save_part()
-        parts = self._finished_parts()
+        parts = [table.path for table in self._tables if table.path.parent == self._parts]
         if not (parts or self._is_changed):
-            return self._tables[-1].num_rows if self._tables else 0
+            return self._num_rows
+        self._check_unchanged()
         self._remove_leftovers()
-        cells = self._former_cells()
-        batches = (
-            self._with_cells(batch, cells) if cells and table.path in parts else batch
-            for file, table in enumerate(self._tables)
-            for batch in self._current_rows(file)
-        )
-        num_rows = self._write(merged := self._parts / "merged.parquet", batches)
-        rename(merged, self.path)
+        with rewritten_path(self.path) as partial:
+            self._keep_replaced()
+            rows = (batch for file in range(len(self._tables)) for batch in self._rows(file))
+            num_rows = self._write(partial, rows, self._added)
+            self._check_unchanged()
         # Oldest first: a part that outlives a newer one would bring back outdated rows.
         for part in parts:
-            part.unlink()
+            part.unlink(missing_ok=True)
         with suppress(OSError):
             self._parts.rmdir()
         return num_rows
 
+    def _check_unchanged(self) -> None:
+        """Locks may not work, and other programs ignore them."""
+        if file_key(self.path) != self._opened_key:
+            raise PipelineError(
+                f"{self.path} was changed while its videos were embedded. Run the same command "
+                "again, which adds the new rows without computing them again"
+            )
+
+    def _keep_replaced(self) -> None:
+        """Save the table's rows that no video has taken, if they are worth it."""
+        query = (
+            "SELECT stored FROM videos WHERE file = ? GROUP BY stored HAVING NOT count(location)"
+        )
+        for file, table in enumerate(self._tables):
+            if table.path != self.path or not (self._added or self._keeps_all):
+                continue
+            if not (dropped := {stored for (stored,) in self._index.execute(query, [file])}):
+                return
+            batches = (
+                batch.filter([key in dropped for key in _row_keys(batch)])
+                for batch in table.batches(added=self._added)
+            )
+            kept = (batch for batch in batches if self._keeps_all or has_cells(batch, self._added))
+            if first := next(filter(len, kept), None):
+                self._write(path := _next_file(self._replaced), chain([first], kept), self._added)
+                if self._added:
+                    log.warning(f"Your cells of videos that have changed are now in {path}")
+
     def _remove_leftovers(self) -> None:
         """Remove what a killed command has left: half files, and segments of finished videos."""
-        for file in self._parts.glob(".partial-*"):
-            file.unlink()
+        target = link_target(self.path)
+        for file in target.parent.glob(".partial-*"):
+            if re.sub(r"\.partial-\d+-\d+-", "", file.name) == target.name:
+                file.unlink(missing_ok=True)
+        for file in [*self._parts.glob(".partial-*"), *self._replaced.glob(".partial-*")]:
+            file.unlink(missing_ok=True)
         for folder in [*self._parts.glob("*/")]:
             first = folder / "0.parquet"
             digest = first.exists() and next(FeatureTable(first).batches())["digest"][0].as_py()
@@ -185,75 +241,62 @@ class GrowingTable:
             if not digest or self._index.execute(query, [digest]).fetchone():
                 shutil.rmtree(folder)
 
-    def _finished_parts(self) -> list[Path]:
-        return sorted(self._parts.glob("[0-9]*.parquet"))
+    def _sibling(self, suffix: str) -> Path:
+        target = link_target(self.path)
+        return sibling(target, f"{target.name}.{suffix}")
 
     def _location(self, video: str) -> str:
-        return as_text(self._locate(video))
+        return path if (path := self._locate(video)).isascii() else as_text(path)
 
     def _open(self, path: Path, is_donor: bool = False) -> FeatureTable:
-        """Add a table's videos to the index, in place of earlier entries of their files."""
-        table, file = FeatureTable(path), len(self._tables)
-        output = self._parts if path.parent == self._parts else path
-        self.request.check(output, table.description, table.request_values())
+        """Add a table's videos to the index. A part's replace the other versions of their files."""
+        table, file, is_part = FeatureTable(path), len(self._tables), path.parent == self._parts
+        if table.num_rows:
+            output = self._parts if is_part else path
+            self.request.check(output, table.description, table.request_values())
         self._tables.append(table)
-        for batch in table.batches(["video"]):
-            columns = (batch[name].to_pylist() for name in ("video", *Version._fields))
+        for batch in table.batches(["video_id"]):
+            self._has_strays |= (is_stray := table.paths.has_left_videos)
+            columns = (batch[name].to_pylist() for name in (*Version._fields, "video", "video_id"))
+            rows = dict(zip(_row_keys(batch), zip(*columns, strict=True), strict=True))
             entries = []
-            for stored, *version in dict.fromkeys(zip(*columns, strict=True)):
-                name = as_text(table.path_of(stored, Version(*version)))
+            for stored, (digest, status, name, video_id) in rows.items():
                 location = None if is_donor else self._location(name)
-                entries.append((file, stored, *version, name, location))
+                if is_part and location:
+                    self._release(location, but=digest)
+                    # A command that was killed after its merge has left the part.
+                    location = None if self.stored_version(name).digest else location
+                entries.append((file, stored, digest, status, name, location, video_id, is_stray))
             self._index.executemany(_INSERT, entries)
         return table
 
-    def _release(self, location: str) -> None:
-        query = "UPDATE videos SET location = NULL WHERE location = ?"
-        self._is_changed |= bool(self._index.execute(query, [location]).rowcount)
+    def _release(self, location: str, but: str | None = None) -> None:
+        query = "UPDATE videos SET location = NULL WHERE location = ? AND digest IS NOT ?"
+        self._is_changed |= bool(self._index.execute(query, [location, but]).rowcount)
 
-    def _current_rows(self, file: int) -> Iterator[Batch]:
+    def _rows(self, file: int) -> Iterator[Batch]:
         """Yield a table's rows under the names that the output gives them: none, one or several."""
-        query = "SELECT stored, name, status FROM videos WHERE location NOT NULL AND file = ?"
+        query = "SELECT stored, name, digest, status, video_id FROM videos"
+        query += " WHERE location NOT NULL AND file = ?"
         if not self._index.execute(query, [file]).fetchone():
             return
-        query += " AND stored IN (SELECT value FROM json_each(?))"
-        for batch in self._tables[file].batches():
+        query += " AND stored IN (SELECT value FROM json_each(?)) GROUP BY stored, location"
+        for batch in self._tables[file].batches(added=self._added):
             indices = defaultdict[str, list[int]](list)
-            for index, video in enumerate(batch["video"].to_pylist()):
-                indices[video].append(index)
-            entries = self._index.execute(query, [file, json.dumps([*indices])]).fetchall()
-            entries.sort(key=lambda entry: indices[entry[0]][0])
-            if rows := [(i, *entry) for stored, *entry in entries for i in indices[stored]]:
-                order, names, statuses = zip(*rows, strict=True)
+            for index, key in enumerate(_row_keys(batch)):
+                indices[key].append(index)
+            entries = self._index.execute(query, [file, json.dumps([*indices])])
+            if rows := sorted((i, *cells) for stored, *cells in entries for i in indices[stored]):
+                order, *columns = zip(*rows, strict=True)
                 taken = batch if order == (*range(len(batch)),) else batch.take([*order])
-                yield with_texts(taken, video_id=names, video=names, status=statuses)
-
-    def _former_cells(self) -> AddedCells:
-        """Return what a user added to the rows that are dropped, by their location and start."""
-        cells: AddedCells = {}
-        query = "SELECT 1 FROM videos WHERE location NOT NULL AND file = ? AND stored = ?"
-        for file, table in enumerate(self._tables):
-            if table.path == self.path and (names := [f.name for f in table.added_fields()]):
-                for batch in table.batches(["video", "start", *names]):
-                    for index, (video, start) in enumerate(_row_keys(batch)):
-                        if not self._index.execute(query, [file, video]).fetchone():
-                            location = self._location(table.path_of(video))
-                            cells[location, start] = batch.select(names).take([index])
-        return cells
-
-    def _with_cells(self, batch: Batch, cells: AddedCells) -> Batch:
-        """Give the new rows of changed videos the cells that a user added to their former rows."""
-        rows = [cells.get((self._location(video), start)) for video, start in _row_keys(batch)]
-        return with_cells(batch, rows, next(iter(cells.values())).schema)
+                names = "video", *Version._fields, "video_id"
+                yield with_texts(taken, **dict(zip(names, columns, strict=True)))
 
     def _is_due(self, rows: Sequence[object]) -> bool:
         return len(rows) >= BATCH_SIZE or time.monotonic() - self._saved_at > SAVE_SECONDS
 
-    def _write(self, path: Path, batches: Iterable[Batch]) -> int:
-        encoder = self.request.encoder
-        values = json.dumps(self.request.segments() | encoder.class_settings)
-        stamp = {**self._stamp, **encoder.description.as_stamp(), "request": values}
-        num_rows = write_batches(path, batches, self._schema, stamp)
+    def _write(self, path: Path, batches: Iterable[Batch], added: Fields = ()) -> int:
+        num_rows = write_batches(path, batches, self.request.as_record(), self._stamp, added)
         if self._stamp:
             log.info("%s: %s", path.name, RESULTS_SAVED)
         return num_rows
@@ -261,10 +304,7 @@ class GrowingTable:
     def _save_part(self, batches: Iterable[Batch] | None = None) -> None:
         """Save the finished videos that are still in memory, or else `batches`."""
         if batches or self._unsaved:
-            last = self._tables[-1].path if self._tables else self.path
-            number = int(last.stem) + 1 if last.parent == self._parts else 0
-            part = self._parts / f"{number:09}.parquet"
-            self._write(part, batches or [as_batch(self._unsaved, self._schema)])
+            self._write(part := _next_file(self._parts), batches or [as_batch(self._unsaved)])
             self._unsaved = []
             self._open(part)
         self._saved_at = time.monotonic()
@@ -278,18 +318,18 @@ class GrowingTable:
         while (file := folder / f"{num_saved}.parquet").exists():
             files.append(file)
             num_saved += FeatureTable(file).num_rows
-        unsaved = [(row, version) for row in self._journaled.pop(video, [])[num_saved:]]
+        unsaved: list[tuple[Embedding, Version]] = []
 
         def save_rows() -> None:
             nonlocal num_saved, unsaved
             self._save_part()
             if unsaved:
                 files.append(folder / f"{num_saved}.parquet")
-                num_saved += self._write(files[-1], [as_batch(unsaved, self._schema)])
+                num_saved += self._write(files[-1], [as_batch(unsaved)])
                 unsaved = []
 
         try:
-            for row in rows(num_saved + len(unsaved)):
+            for row in rows(num_saved):
                 unsaved.append((row, version))
                 if self._is_due(unsaved):
                     save_rows()
@@ -319,5 +359,17 @@ class GrowingTable:
             shutil.rmtree(folder)
 
 
-def _row_keys(batch: Batch) -> Iterator[tuple[str, float | None]]:
-    return zip(batch["video"].to_pylist(), batch["start"].to_pylist(), strict=True)
+def _row_keys(batch: Batch) -> list[str]:
+    """Name the video of each row. Concatenated tables may have two versions of one path."""
+    digests, videos = batch["digest"].to_pylist(), batch["video"].to_pylist()
+    return [digest[:8] + digest[-8:] + video for digest, video in zip(digests, videos, strict=True)]
+
+
+def _numbered(folder: Path) -> list[Path]:
+    return sorted(folder.glob("[0-9]*.parquet"))
+
+
+def _next_file(folder: Path) -> Path:
+    """Return a name that sorts last, and that another command would not choose."""
+    number = max((int(file.name[:9]) for file in folder.glob("[0-9]*.parquet")), default=-1) + 1
+    return folder / f"{number:09}-{uuid.uuid4().hex[:8]}.parquet"

@@ -1,7 +1,9 @@
 """Command: merge the shards of a dataset's embeddings into one table."""
 
-from pipelines.features.embedding.table_store import FeatureTable, table_schema, write_batches
-from pipelines.io.command import Arguments, Files, Output, run
+from pipelines.features.embedding.cells_store import AddedCells
+from pipelines.features.embedding.table_store import FeatureTable, write_batches
+from pipelines.io.command import Arguments, Files, Output, log, run
+from pipelines.io.former_outputs import FormerOutputs, remove_version
 
 
 class JoinEmbeddings(Arguments):
@@ -10,12 +12,20 @@ class JoinEmbeddings(Arguments):
 
 
 def main(args: JoinEmbeddings) -> None:
-    first, *_ = tables = [*map(FeatureTable, args.shards)]
+    first, *_ = tables = sorted(map(FeatureTable, args.shards), key=lambda one: not one.num_rows)
     for table in tables:
-        table.check_encoder(first.description)
+        if table.num_rows:
+            table.check_encoder(first.description)
     batches = (batch for table in tables for batch in table.batches())
-    schema = table_schema(bool(first.description.classes))
-    write_batches(args.out, batches, schema, first.stamp | args.stamp())
+    # Snakemake has deleted the table, to which a user may have added columns.
+    former = FormerOutputs([args.out]).versions()[-1:]
+    cells = AddedCells(*(version / args.out.name for version in former))
+    write_batches(args.out, cells.add_to(batches, tables), first.record, args.stamp(), cells.fields)
+    for version in former:
+        if cells.are_all_used:
+            remove_version(version)
+        else:
+            log.warning("some of your cells fit no row any more, and are kept in %s", version)
 
 
 if __name__ == "__main__":

@@ -85,16 +85,16 @@ def search(
     query_vectors = half_of(np.stack([query.embedding for query in queries]))
     collector = _HitCollector(num, are_texts)
     for table in tables:
-        for batch in table.batches():
+        for batch in table.batches(["embedding", "predicted"]):
             cells = batch.drop_columns("embedding")
             similarities = query_vectors @ half_of(vectors_of(batch, table.path)).T
             for ranking, scores in zip(rankings, similarities, strict=True):
-                collector.add(ranking, table, cells, scores)
+                collector.add(ranking, cells, scores)
     notes = []
     for ranking in compress(rankings, ~query_vectors.any(axis=1)):
         ranking.hits.clear()
         notes.append(f"{ranking.query.video} has no hits by motion, since nothing moves in it")
-    if replaced := [path for path, is_changed in collector.paths.values() if is_changed]:
+    if replaced := [path for (path, _), is_changed in collector.is_changed.items() if is_changed]:
         names = listed(replaced, 5)
         notes.append(f"Left out videos that have changed: {names}. Run motion embed again")
     for note in notes:
@@ -124,26 +124,27 @@ class _HitCollector:
 
     def __init__(self, num: int, are_texts: bool) -> None:
         self._num, self._are_texts, self._locate = num, are_texts, locator()
-        # By table and stored path: the path from here, and whether the video has changed.
-        self.paths: dict[tuple[Path, str], tuple[str, bool]] = {}
+        self.is_changed: dict[tuple[str, Version], bool] = {}
         self._added: set[object] = set()  # Several tables may have the same row.
 
-    def add(self, ranking: Ranking, table: FeatureTable, cells: Batch, scores: FloatArray) -> None:
+    def add(self, ranking: Ranking, cells: Batch, scores: FloatArray) -> None:
         query, hits = ranking
         query_location = None if self._are_texts else self._locate(as_text(query.video))
         for index in np.argsort(-scores, kind="stable").tolist():
             if len(hits) == self._num and scores[index] <= hits[-1].similarity:
                 return
             (row,) = cells.slice(index, 1).to_pylist()
-            if (source := (table.path, row["video"])) not in self.paths:
-                version = Version(row["digest"], row["status"])
-                path = table.path_of(row["video"], version)
-                self.paths[source] = path, is_replaced(path, version)
-            video, is_changed = self.paths[source]
+            video, version = row["video"], Version(row["digest"], row["status"])
+            if (video, version) not in self.is_changed:
+                self.is_changed[video, version] = is_replaced(video, version)
             key = id(ranking), self._locate(video), row["start"], row["end"]
-            if not is_changed and key[1] != query_location and key not in self._added:
+            if (
+                not self.is_changed[video, version]
+                and key[1] != query_location
+                and key not in self._added
+            ):
                 self._added.add(key)
-                hit = Match(video, *key[2:], row.get("predicted", ""), float(scores[index]))
+                hit = Match(video, *key[2:], row["predicted"] or "", float(scores[index]))
                 bisect.insort(hits, hit, key=lambda hit: -hit.similarity)
                 del hits[self._num :]
 

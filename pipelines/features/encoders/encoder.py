@@ -88,7 +88,6 @@ class Encoder[Result: Embedding = Embedding](ABC):
     min_side_px = 0  # Shorter side of the smallest training video; 0 if unknown.
     checkpoint_path: Path | None = None  # The `model.pt` of a network that was pretrained here.
     uses_torch = uses_onnx = is_detector = False
-    result_type: type[Embedding] = Embedding
     class_settings: dict[str, Any] = {}  # noqa: RUF012 - what else decides a classifier's classes
 
     @abstractmethod

@@ -66,30 +66,15 @@ class Description:
         return np.asarray(part / np.linalg.norm(part, axis=-1, keepdims=True).clip(1e-12))
 
     def as_record(self) -> dict[str, Any]:
-        """Return the entries of `features.json`."""
+        """Return the entries of `features.json`, and of a table's column `_motion_model`."""
         record = {"encoder": self.name, "model": self.digest, "settings": self.settings}
         optional = {"classes": self.classes, "halves": self.halves}
         return record | {key: value for key, value in optional.items() if value}
-
-    def as_stamp(self) -> dict[str, str]:
-        """Return `as_record` for a table's metadata, whose values are text."""
-        record = self.as_record().items()
-        return {key: value if key in _TEXTS else json.dumps(value) for key, value in record}
 
     @classmethod
     def of_record(cls, record: Mapping[str, Any]) -> Self:
         optional = tuple(record.get("classes", ())), record.get("halves", {})
         return cls(record.get("encoder", ""), record["model"], record.get("settings"), *optional)
-
-    @classmethod
-    def of_stamp(cls, stamp: Mapping[str, str]) -> Self:
-        parsed = {
-            key: json.loads(stamp[key]) for key in {"settings", "classes", "halves"} & {*stamp}
-        }
-        return cls.of_record({**stamp, **parsed})
-
-
-_TEXTS = ("encoder", "model")
 
 
 def as_settings(**values: object) -> dict[str, Any]:

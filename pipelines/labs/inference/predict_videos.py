@@ -11,7 +11,6 @@ from pipelines.features.embedding.table_store import (
     FeatureTable,
     as_batch,
     as_text,
-    table_schema,
     vectors_of,
     with_texts,
     write_batches,
@@ -42,7 +41,7 @@ def read_results(path: Path) -> list[Prediction]:
     classes = table.description.classes
     return [
         Prediction(
-            table.path_of(row["video"]),
+            row["video"],
             embedding,
             row["predicted"] or classes[int(np.argmax(row["probabilities"]))],
             dict(zip(classes, row["probabilities"], strict=True)),
@@ -61,10 +60,8 @@ def write_results(
     path: Path, results: Mapping[str, Prediction], model: Model, stamp: Mapping[str, str]
 ) -> None:
     """Write predictions, given by video id, with their embeddings."""
-    schema = table_schema(has_classes=True)
-    batch = as_batch([(row, UNKNOWN) for row in results.values()], schema)
-    stamp = {**stamp, **model.description.as_stamp()}
-    write_batches(path, [with_texts(batch, video_id=[*results])], schema, stamp)
+    batch = with_texts(as_batch([(row, UNKNOWN) for row in results.values()]), video_id=[*results])
+    write_batches(path, [batch], model.description.as_record(), stamp, is_beside=False)
 
 
 class ClassRow(NamedTuple):

@@ -5,12 +5,10 @@ from typing import Literal
 
 from pipelines.features.encoders.builtin import Builtin
 from pipelines.features.encoders.encoder_names import BUILTIN
-from pipelines.features.flow.raft import published_checkpoint
 from pipelines.io.atomic import write_text
 from pipelines.io.command import Arguments, Output, run
 from pipelines.io.errors import ConfigError
 from pipelines.models.encoder_files import folder_or_name, read_processor
-from pipelines.models.published_encoder import load_encoder
 
 
 class FetchWeights(Arguments):
@@ -29,11 +27,16 @@ def main(args: FetchWeights) -> None:
 
 
 def _fetch(name: str) -> None:
+    """Import PyTorch only for the weights that need it, which those of `builtin` don't."""
     if name == BUILTIN:
         Builtin()
     elif "/" not in name:
+        from pipelines.features.flow.raft import published_checkpoint
+
         published_checkpoint(name.removeprefix("raft-"))
     elif not Path(folder_or_name(name)).is_dir():
+        from pipelines.models.published_encoder import load_encoder
+
         read_processor(name)
         load_encoder(name)  # Only transformers knows which files have the weights.
 

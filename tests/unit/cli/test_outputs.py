@@ -134,7 +134,7 @@ def test_a_table_whose_columns_a_script_has_changed_is_not_lost(project, edit):
     run("embed model clips -o index.parquet")
 
     assert Path("out.csv.1.bak").read_bytes() == edited != Path("out.csv").read_bytes()
-    kept = [name for name in before if name != "status"]
+    kept = [name for name in before if name != "_motion_status"]
     pd.testing.assert_frame_equal(pd.read_parquet("index.parquet")[kept], before[kept])
 
 

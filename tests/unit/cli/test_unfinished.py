@@ -43,7 +43,7 @@ def judged(monkeypatch):
 @pytest.mark.parametrize("options", [[], ["--every", "500ms"]])
 @pytest.mark.parametrize("command", ["predict", "embed"])
 def test_an_interrupted_command_resumes(motion, videos, judged, command, options):
-    motion(command, videos, "-o", "whole.parquet", *options)
+    motion(command, videos, "-o", "found/whole.parquet", *options)
     every = judged()
     judged.stop_at = 3
     with pytest.raises(SystemExit):
@@ -56,8 +56,8 @@ def test_an_interrupted_command_resumes(motion, videos, judged, command, options
     assert judged() == every[3:]
     whole, stopped = (
         # The status of a file that was just written is random.
-        pd.read_parquet(name).drop(columns="status", errors="ignore")
-        for name in ("whole.parquet", "found/all.parquet")
+        pd.read_parquet(name).drop(columns="_motion_status", errors="ignore")
+        for name in ("found/whole.parquet", "found/all.parquet")
     )
     pd.testing.assert_frame_equal(whole, stopped)
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import numpy as np
 
 from pipelines.features.embedding.embed_videos import Request, embed_into
-from pipelines.features.embedding.feature_folder import FeatureFolder, array_names
+from pipelines.features.embedding.feature_folder import FeatureFolder
 from pipelines.features.embedding.growing_table import GrowingTable
 from pipelines.features.encoders.encoder import Embedding, Encoder, Unusable
 from pipelines.features.encoders.encoder_description import Description
@@ -57,10 +57,10 @@ def embed(paths, out, every=None, encoder=None, shown=None):
     encoder, paths = encoder or MadeUpEncoder(), paths.split()
     request, videos = Request(encoder, every, shown), list_videos(paths)
     if not out.endswith(".parquet"):
-        embed_into(FeatureFolder(Path(out), request, array_names(videos, paths)), videos)
+        embed_into(folder := FeatureFolder(Path(out), request, videos, paths), videos)
+        folder.remove_replaced()
         return encoder.computed
     with GrowingTable(Path(out), request) as table:
-        table.read_journal(videos)
         embed_into(table, videos)
         table.merge()
     return encoder.computed

@@ -12,6 +12,7 @@ DEFAULT_MODEL = (
         "labs.inference.export_model",
     ),
     *("labs.events.learn_events", "labs.web_pages.build_page", "labs.labelling.label_clips"),
+    *("papers.pretraining.fetch_weights", "cli.embed_shard", "features.embedding.join_embeddings"),
 )
 
 

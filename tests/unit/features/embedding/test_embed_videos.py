@@ -7,7 +7,6 @@ import random
 import shutil
 import signal
 import sys
-from base64 import b64encode
 from contextlib import suppress
 from itertools import count
 from pathlib import Path
@@ -142,7 +141,7 @@ def test_other_features_are_never_mixed_in(out, every, change):
     assert stored(out).keys() == {"a", "b"}
 
 
-def test_equal_names_in_other_working_folders_are_other_videos(monkeypatch, tmp_path):
+def test_equal_names_in_other_working_folders_are_other_videos(monkeypatch):
     write_video("tuesday/a.avi", 7)
     monkeypatch.chdir("monday")
     embed(".", f"../{TABLE}")
@@ -152,7 +151,7 @@ def test_equal_names_in_other_working_folders_are_other_videos(monkeypatch, tmp_
     embed(".", f"../{TABLE}")
 
     videos = pd.read_parquet(f"../{TABLE}")["video"].tolist()
-    assert videos == [f"{tmp_path}/monday/a.avi", f"{tmp_path}/monday/b.avi", "a.avi", "c.avi"]
+    assert videos == ["monday/a.avi", "monday/b.avi", "tuesday/a.avi", "tuesday/c.avi"]
 
 
 def test_a_moved_project_keeps_its_rows(monkeypatch, tmp_path):
@@ -235,22 +234,53 @@ def test_a_users_column_is_kept(name):
     assert pq.read_table(TABLE)[name].to_pylist() == ["x", "y", None]
 
 
-@pytest.mark.parametrize("every", [None, 1])
-def test_a_users_cells_outlive_a_change_of_the_video(every):
-    embed("monday", TABLE, every)
-    table = pd.read_parquet(TABLE)
-    table.assign(note=pd.Categorical(table["video"]), row=range(len(table))).to_parquet(TABLE)
-    before = pd.read_parquet(TABLE).drop(columns=["embedding", "digest", "status"])
-    write_video("monday/a.avi", 9, 5)
+@OUTPUTS
+def test_swapped_videos_swap_their_rows(out, every):
+    embed("monday", out, every)
+    for old, new in ("ax", "ba", "xb"):
+        Path(f"monday/{old}.avi").rename(f"monday/{new}.avi")
 
-    embed("monday tuesday", TABLE, every)
+    assert {video for video, _ in embed("monday tuesday", out, every)} == {"tuesday/c.avi"}
+    assert_fresh(out, every)
+    assert not [*Path().rglob("*replaced")]
 
-    after = pd.read_parquet(TABLE).sort_values(["video", "start"], ignore_index=True)
-    pd.testing.assert_frame_equal(
-        after[before.columns][: len(before)], before, check_dtype=False, check_categorical=False
-    )
-    assert after["note"][len(before) :].isna().all()
-    assert_fresh(TABLE, every)
+
+@pytest.mark.parametrize("first", ["monday/day", "monday/day/d.avi", "monday"])
+def test_a_video_has_one_array_whichever_argument_finds_it(first):
+    write_video("monday/day/d.avi", 7)
+    embed(first, "arrays", 1)
+    (array,) = Path("arrays").rglob("d.npy")
+    write_video("monday/day/e.avi", 8)
+
+    for argument in ("monday/day/e.avi", "monday", "monday/day", "."):
+        embed(argument, "arrays", 1)
+
+    assert sorted(Path("arrays").rglob("[de].npy")) == [array, array.with_stem("e")]
+
+
+def test_listed_videos_keep_their_folders():
+    write_video("tuesday/a.avi", 7)
+
+    embed("monday/a.avi tuesday/a.avi", "arrays", 1)
+
+    assert sorted(path.parent.name for path in Path().rglob("a.npy")) == ["monday", "tuesday"]
+
+
+def test_no_array_is_read_if_nothing_is_new(monkeypatch):
+    embed("monday", "arrays", 1)
+    os.utime("monday/a.avi", (1, 1))
+    monkeypatch.setattr("pipelines.io.written_files.file_digest", None)
+
+    assert embed("monday", "arrays", 1) == []
+
+
+def test_an_edited_array_is_not_overwritten():
+    embed("monday", "arrays", 1)
+    np.save("arrays/a.npy", np.ones(3))
+    write_video("monday/a.avi", 9)
+
+    with pytest.raises(ConfigError, match=r"a\.npy"):
+        embed("monday", "arrays", 1)
 
 
 def test_arrays_stay_inside_their_folder_and_follow_a_conversion(monkeypatch):
@@ -265,23 +295,21 @@ def test_arrays_stay_inside_their_folder_and_follow_a_conversion(monkeypatch):
     assert len(np.load("arrays/a.npy")) == 2
 
 
-def test_the_table_and_the_journal_of_0_16_are_reused():
-    a, b = "monday/a.avi", "monday/b.avi"
+def test_a_table_of_0_16_is_reused_after_a_renaming():
+    a = "monday/a.avi"
     cells = {"video_id": [a], "video": [a], "predicted": [""], "probabilities": [[1.0]]}
     cells |= dict.fromkeys(["start", "end"], pa.nulls(1, pa.float64()))
     versions = json.dumps({a: [sampled_digest(Path(a)), *size_and_time(a)]})
     stamp = {"model": "1", "classes": '[""]', "folder": str(Path.cwd()), "versions": versions}
     table = pa.table(cells | {"embedding": [*vectors_of(a)]}, metadata={"stamp": json.dumps(stamp)})
     pq.write_table(table, TABLE)
-    row = {"video": b, "predicted": "", "embedding": b64encode(vectors_of(b)).decode()}
-    lines = {"model": "1", "every": None, "shown": None}, [size_and_time(b), row]
-    Path(f"{TABLE}.unfinished").write_text("".join(f"{json.dumps(line)}\n" for line in lines))
     ((_, hits),) = search(
         [Embedding("query", vectors_of(a)[0])], [FeatureTable(Path(TABLE))], 5
     ).rankings
 
     assert [hit.video for hit in hits] == [a]
-    assert embed("monday tuesday", TABLE) == [("tuesday/c.avi", 0)]
+    Path(a).rename("monday/renamed.avi")
+    assert embed("monday tuesday", TABLE) == [("monday/b.avi", 0), ("tuesday/c.avi", 0)]
     assert_fresh(TABLE, None)
     assert "predicted" not in pd.read_parquet(TABLE)
 

@@ -1,5 +1,6 @@
 import json
 import shutil
+from contextlib import nullcontext
 from pathlib import Path
 
 import numpy as np
@@ -62,7 +63,8 @@ def test_a_damaged_video_loses_the_array_of_its_predecessor(monkeypatch, is_mach
     if is_machine_error:
         monkeypatch.setattr(embed_videos, "usable", fail)
 
-    run(EMBED)
+    with pytest.raises(MachineError) if is_machine_error else nullcontext():
+        run(EMBED)
 
     assert Path("out/a.1.npy").exists() == is_machine_error
     assert Path("out/b/a.1.npy").exists()
@@ -87,14 +89,15 @@ def test_a_video_is_replaced_after_a_move(make_video, moved, videos):
         "embed days --every 0.4s -o out/",
         "embed days --every 0.2s --shown 1s -o out/",
         "embed model days --every 0.2s -o out/",
-        "embed days/b --every 0.2s -o out/",  # another video of the same name
-        "embed days/a.1.avi days/b/a.1.avi --every 0.2s -o new/",
+        "embed others --every 0.2s -o out/",  # another video of the same name
+        "embed days others --every 0.2s -o new/",
         "embed days -o new/",
         "embed days --every 0.2s -o mine/",
     ],
 )
 def test_arrays_are_never_mixed_or_overwritten(folder, line):
     shutil.copytree(folder, "model")
+    shutil.copytree("days/b", "others")
     run(EMBED)
     Path("mine").mkdir()
     np.save("mine/a.1.npy", np.ones(3))

@@ -19,7 +19,7 @@ from pipelines.features.encoders.builtin import DINOV2
 from pipelines.io.arrays import unit
 from pipelines.io.errors import ConfigError
 from pipelines.io.file_identity import digest_of
-from pipelines.io.parquet import read_stamp, write_table
+from pipelines.io.parquet import write_table
 from pipelines.labs.classifiers.linear_probe import pool_features
 from pipelines.video import bars
 from tests.searches import motion as run
@@ -211,11 +211,11 @@ def test_outputs_record_the_version_and_the_halves(collection, tmp_path):
     run("embed query.mp4 --every 1s -o arrays")
 
     record = json.loads((tmp_path / "arrays/features.json").read_text())
-    stamp = read_stamp(tmp_path / "new.parquet")
+    cell = json.loads(pd.read_parquet("new.parquet")["_motion_model"][0])
     width = np.load("arrays/query.npy").shape[1]
     assert record["halves"] == {"motion": [0, 1376], "appearance": [1376, width]}
     assert record["settings"] == {"version": 2}
-    assert all(json.loads(stamp[key]) == record[key] for key in ("halves", "settings"))
+    assert all(cell[key] == record[key] for key in ("halves", "settings"))
 
 
 def first_version(video):
@@ -261,9 +261,12 @@ def test_evaluate_scores_a_half_beside_the_whole(tmp_path, monkeypatch):
     of_model, of_table = (evaluate(x, "clips", by="motion") for x in ("builtin", "new.parquet"))
 
     assert [*of_model.scores.index] == ["builtin:motion", "builtin"]
-    assert of_table.scores.index[0] == "new.parquet:motion"
+    assert [*of_table.scores.index] == ["new.parquet:motion", "new.parquet"]
     by_appearance = evaluate("builtin", "clips", by="appearance")
     assert of_model.accuracy == of_table.accuracy > by_appearance.accuracy
+    (tmp_path / "clips/left/group0/left0.mp4").rename("clips/left/group0/renamed.mp4")
+    pd.concat([pd.read_parquet("new.parquet")] * 2).to_parquet("new.parquet")
+    assert evaluate("new.parquet", "clips", by="motion").accuracy == of_table.accuracy
 
 
 def test_only_builtin_has_halves(collection, folder):

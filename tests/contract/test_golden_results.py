@@ -43,6 +43,7 @@ UNORDERED = (
 )
 # These depend on a few discrete decisions, which rounding can flip.
 IGNORED = ("top1", "num_iterations", "inertia", "diagnostics", "vector diagnostics")
+IGNORED += ("_motion_check",)  # A checksum of other columns.
 # Pretraining has golden curves instead, and the others are ONNX files or their scores.
 UNCOMPARED = (
     *("pretrain", "export_student", "train_network"),

@@ -60,7 +60,7 @@ SAVE_SECONDS = 20.0
 _TABLE = "CREATE TABLE videos (file, stored, digest, status, name, location, video_id, is_stray)"
 _INDEXES = """
     CREATE INDEX by_digest ON videos (digest);
-    CREATE INDEX by_file ON videos (file, stored);
+    CREATE INDEX by_file ON videos (file, stored, location);
     CREATE INDEX by_location ON videos (location);
 """
 _INSERT = "INSERT INTO videos VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
@@ -362,7 +362,7 @@ class GrowingTable:
 def _row_keys(batch: Batch) -> list[str]:
     """Name the video of each row. Concatenated tables may have two versions of one path."""
     digests, videos = batch["digest"].to_pylist(), batch["video"].to_pylist()
-    return [digest[:8] + digest[-8:] + video for digest, video in zip(digests, videos, strict=True)]
+    return [video + digest[:8] + digest[-8:] for digest, video in zip(digests, videos, strict=True)]
 
 
 def _numbered(folder: Path) -> list[Path]:

@@ -328,7 +328,7 @@ def _check_order(args: argparse.Namespace) -> None:
 
 def _predict(args: argparse.Namespace) -> None:
     if args.out is None:
-        model = _load_for_videos(args)
+        model = load_given_model(args, args.device)
         _results(model, args.videos, args.every, args.shown, is_printing=True)
         return
     from pipelines.labs.inference.model import Prediction
@@ -342,7 +342,7 @@ def _predict(args: argparse.Namespace) -> None:
     check_output(args.out, is_class_table)
     check_writable(args.out)
     with Unfinished(args.out, Prediction) as unfinished:
-        model = _load_for_videos(args)
+        model = load_given_model(args, args.device)
         predictions = _results(model, args.videos, args.every, args.shown, unfinished=unfinished)
         write_class_table(args.out, class_table(predictions))
     answers = Counter(row.answer or f"({row.remark})" for row in predictions)
@@ -365,7 +365,7 @@ def _embed(args: argparse.Namespace) -> None:
             f"-o: expected FILE.parquet, found {out}. For a folder with an array of each video's "
             "segments, add --every, such as --every 0.2s"
         )
-    request = Request(_load_for_videos(args), args.every, args.shown)
+    request = Request(load_given_model(args, args.device), args.every, args.shown)
     if is_table(out):
         with GrowingTable(out, request) as table:
             problems = embed_into(table, videos)
@@ -415,7 +415,7 @@ def _search(args: argparse.Namespace) -> None:
     wants_table = args.out.suffix in (".csv", ".parquet")
     check_output(args.out, is_hit_table if wants_table else is_search_page)
     tables = [table for path in args.index for table in open_tables(path)]
-    encoder = _load_for_videos(args)
+    encoder = load_given_model(args, args.device)
     # Among tables of two versions, it is the former one that must be refused.
     if not any(encoder.description.is_comparable(table.description) for table in tables):
         encoder = encoder.for_table(tables[0].description)
@@ -443,16 +443,6 @@ def _search(args: argparse.Namespace) -> None:
         for hit in hits:
             print_line(f"  {hit.similarity:.3f}  {hit.caption}")
     print_line(f"{'Hits' if wants_table else 'Report'}: {args.out}")
-
-
-def _load_for_videos(args: argparse.Namespace) -> Encoder[Any]:
-    model = load_given_model(args, args.device)
-    if model.is_detector and not getattr(args, "every", None):
-        log.warning(
-            "this model is an event detector, and will classify each video as a single event; "
-            "use `motion find` to locate events"
-        )
-    return model
 
 
 def _report_skipped(errors: Sequence[PipelineError], num_videos: int) -> None:

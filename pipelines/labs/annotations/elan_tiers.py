@@ -262,6 +262,7 @@ def _read(document: Document, classes: _Classes) -> tuple[list[Observation], lis
         subjects=tuple(dict.fromkeys(tier.subject for tier in tiers if tier.subject)),
         details=categories,
         has_player_times=True,
+        other_cameras=tuple(link.video for link in document.videos[1:]),
     )
     observations = _by_participant(whole, tiers)
     if document.omitted:

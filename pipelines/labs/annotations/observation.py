@@ -140,6 +140,7 @@ class Observation(NamedTuple):
     review: Review | None = None
     bout_counts: Mapping[Event, int] = {}  # Number of rows per event, if an unused column differs.
     has_guessed_subjects: bool = False  # Whether `subjects` were inferred by the option `zeros`.
+    other_cameras: tuple[str, ...] = ()  # Videos that were played beside this one.
     series: str = ""  # The file's name in study.yaml, with * for the video's name.
     digest: str = ""  # Checksum of the events and intervals, as the file has them.
     replaces: Mapping[str, str] = {}  # The digest of each source that the editor has copied.

@@ -1,16 +1,22 @@
 """Recognise unsupported annotation formats and tell the user how to convert them."""
 
 import re
+from contextlib import suppress
+from itertools import product
 from pathlib import Path
 from typing import NamedTuple
 
+from pipelines.io.atomic import encoding_of
 from pipelines.io.csv_rows import TABLE_ENDINGS, WORKBOOK_ENDINGS
 from pipelines.io.errors import DatasetError
 from pipelines.labs.annotations.answers import ANSWERS, has_answers
 from pipelines.labs.annotations.assumptions import Assumption
 from pipelines.labs.annotations.columns import event_columns
+from pipelines.labs.annotations.elan_tiers import get_documents
 from pipelines.labs.annotations.event_table import has_only_untimed_marks
+from pipelines.labs.annotations.observation import Readings
 from pipelines.labs.annotations.sheets import EventFile
+from pipelines.labs.annotations.timed_events import parse_seconds
 from pipelines.video.video_files import VIDEOS
 
 
@@ -107,3 +113,21 @@ def why_not_read(path: Path) -> Unread | None:
     if ending in TABLE_ENDINGS and path.stem.casefold().endswith("_labels"):
         return Unread("an unknown layout", "use the header frame,groom,rear or start,end,label")
     return next((why for pattern, why in patterns.items() if re.search(pattern, text)), None)
+
+
+def repeats_project(export: Path, reason: Unread, readings: Readings) -> bool:
+    """Return whether each row of ELAN's text export has the times and text of an annotation."""
+    if reason != _ELAN_TEXT:
+        return False
+    tiers = (tier for document in get_documents(readings).values() for tier in document.tiers)
+    annotations = {(round(e.start, 3), round(e.end, 3), e.label) for t in tiers for e in t.events}
+    content = export.read_bytes()
+    text = content.decode(encoding_of(content), errors="replace")
+    for line in filter(re.compile(r'(?!"?#|.*Begin Time - ).*\d').match, text.splitlines()):
+        cells, times = [cell.strip('" ') for cell in line.split("\t")], set[float]()
+        for cell in cells:
+            with suppress(DatasetError):  # A number counts seconds or milliseconds.
+                times.update(round(parse_seconds(cell, "") / unit, 3) for unit in (1, 1000))
+        if annotations.isdisjoint(product(times, times, cells)):
+            return False
+    return bool(annotations)

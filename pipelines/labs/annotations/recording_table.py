@@ -28,7 +28,13 @@ def _has_times_alone(file: EventFile) -> bool:
 def _read_headerless(file: EventFile) -> Annotations:
     with table_lines(file.path) as lines:
         events = [*_events(str(file.path), [*lines])]
-    return Annotations([Observation(recording_name(file.path), events)])
+    remarks = [
+        f"{file.path}: the region at {event.start:g} s has no label, and is left out"
+        for event in events
+        if not event.label
+    ]
+    labelled = [event for event in events if event.label]
+    return Annotations([Observation(recording_name(file.path), labelled)], remarks)
 
 
 def _events(path: str, lines: Sequence[str]) -> Iterator[Event]:
@@ -42,9 +48,8 @@ def _events(path: str, lines: Sequence[str]) -> Iterator[Event]:
         if len(cells) != len(("start", "end", "label")) or not any(cells[:2]):
             raise DatasetError(f"{location}: expected start, end and label, found {cells}")
         start, end = (parse_seconds(text, location) if text else None for text in cells[:2])
-        if cells[2].strip():
-            event = Event(start or 0.0, float("inf") if end is None else end, cells[2].strip())
-            yield checked(event, location)
+        event = Event(start or 0.0, float("inf") if end is None else end, cells[2].strip())
+        yield checked(event, location) if event.label else event
 
 
 HEADERLESS = Format(TABLE_ENDINGS, _read_headerless, _has_times_alone)

@@ -57,6 +57,7 @@ from pipelines.labs.observations.independence import (
 from pipelines.labs.observations.labelled_video import check_labelled_video, write_labelled_video
 from pipelines.labs.observations.time_budget import budget_bytes
 from pipelines.labs.observations.variables import VariableTable, list_video_cells
+from pipelines.labs.studies.study_file import StudyFile
 from pipelines.labs.tracks.track_files import find_track_files
 from pipelines.labs.web_pages.build_new_recordings_page import detections_report
 from pipelines.settings.values import BIN_SECONDS, MIN_BIN_SECONDS
@@ -128,6 +129,8 @@ def find_events(
     search = describe_search(model, recordings, sensitivity, criterion)
     variable_table = VariableTable(variable_file, recordings) if variable_file else None
     _check_independent(independent, model, variable_table, recordings, out or Path())
+    if variable_table and out:
+        variable_table.check_spellings(StudyFile(out))
     paths = event_paths(out, recordings) if out else {}
     if out:
         _check_outputs(out, paths, search.identity)

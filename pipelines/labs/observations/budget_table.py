@@ -34,7 +34,7 @@ from pipelines.labs.observations.variables import (
     list_cells,
     name_observations,
 )
-from pipelines.labs.studies.study_file import OpenQuestionsError
+from pipelines.labs.studies.study_file import OpenQuestionsError, StudyFile
 
 REVIEWED = "reviewed"
 MAX_VALIDATION_LINES = 3  # in the terminal
@@ -65,7 +65,8 @@ class StudyBudget(NamedTuple):
         budget, answered = self._replace(table=table, independent=independent), list[Cell]()
         with suppress(OpenQuestionsError):
             answered += budget.find_units().added_cells
-        return budget._replace(variables=collect_variables(self.recordings, table, answered))
+        variables = collect_variables(self.recordings, StudyFile(self.study), table, answered)
+        return budget._replace(variables=variables)
 
     def find_units(self) -> Units:
         videos = [recording.video for recording in self.recordings]

@@ -46,9 +46,9 @@ from pipelines.labs.observations.reading import report_duration
 from pipelines.labs.observations.scored_recording import ScoredRecording
 from pipelines.labs.observations.subjects import (
     add_subjects,
-    ask_about_animal,
     find_markers,
     find_subjectless,
+    make_animal_question,
     name_subjectless,
     report_marker_subjects,
     score_animals,
@@ -398,9 +398,8 @@ def _score_sides(
         scored = []
         for side, answers in zip(sides, all_answers, strict=True):
             unseen = {*animals} - {*list_subjects(side)} if any(list_subjects(side)) else set()
-            absent = {
-                a for a in unseen if ask_about_animal(a, name, answers, False) == NOT_OBSERVED
-            }
+            questions = {animal: make_animal_question(animal, name, answers) for animal in unseen}
+            absent = {a for a in unseen if answers.get(*questions[a][:2]) == NOT_OBSERVED}
             watched = [animal for animal in animals if animal not in absent]
             scored.append(score_animals(side, labels, watched, subjectless, markers))
         text = "compared as observed, with no events. If it was absent, list those present"

@@ -66,7 +66,8 @@ def ask_for_units(
         "and share a fold. If none belong together, answer `independent: video` instead"
     )
     for video in lacking if column not in (VIDEO, BORIS_OBSERVATION) else ():
-        question = Question("units", f"{column} of {answers.name(Path(root, video))}", text)
+        path = Path(root, video)
+        question = Question("units", f"{column} of {answers.name(path)}", text, video=str(path))
         answer = answers.ask(question, is_needed=video not in by_name)
         added.append((video, column, answer or by_name.get(video, "")))
     answers.check_answered()

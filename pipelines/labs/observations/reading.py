@@ -77,14 +77,15 @@ def read_observations(
                 f"{source.path}: expected events of one or more recordings, found none"
             )
         durations, unusable = _measure_durations(study, source, assumptions)
+        behaviours, by_video = study.list_behaviours(), {}
+        for name, duration in [*durations.items()]:
+            try:
+                by_video[duration.name] = place_on_timeline(
+                    study.recordings[name].observations, duration, assumptions, answers, behaviours
+                )
+            except DatasetError as error:
+                unusable[name] = str(error).removeprefix(f"{durations.pop(name).name}: ")
         _check_any_usable(bool(durations), unusable, source)
-        behaviours = study.list_behaviours()
-        by_video = {
-            duration.name: place_on_timeline(
-                study.recordings[name].observations, duration, assumptions, answers, behaviours
-            )
-            for name, duration in durations.items()
-        }
         classes = _list_classes([*chain(*by_video.values())])
         table = VariableTable(variables, [*by_video]) if variables else None
         assumptions += table.report_other_folders() if table else ()

@@ -7,7 +7,12 @@ from pathlib import Path
 
 from pipelines.io.errors import ConfigError, listed, option
 from pipelines.labs.annotations.assumptions import Assumption
-from pipelines.labs.annotations.observation import SUBJECTS_VARIABLE, Observation, companions
+from pipelines.labs.annotations.observation import (
+    SUBJECTS_VARIABLE,
+    Observation,
+    behaviour_of,
+    companions,
+)
 from pipelines.labs.annotations.observed_table import (
     ObservedTable,
     list_subjects,
@@ -15,6 +20,7 @@ from pipelines.labs.annotations.observed_table import (
 )
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.observations.scored_recording import ScoredRecording
+from pipelines.labs.studies.sources import describe_coding
 from pipelines.labs.studies.study_file import Question, StudyFile
 from pipelines.labs.studies.study_recordings import NOT_OBSERVED, ZERO
 
@@ -91,7 +97,11 @@ def name_subjectless(
         return observations
     text = "Some events of these videos have no subject. Fill it in, or say whose they all are:"
     video, choices = observations[0].video, (*animals, "another_animal")
-    name = answers.ask(Question("without_subject", answers.name(video), text, choices, video))
+    events = (e for part in observations for e in part.events if e.label in labels)
+    rows = [f"{e.start:.3f} {e.end:.3f} {behaviour_of(e.label)}" for e in events if not e.subject]
+    facts = str(sorted(rows)), *animals
+    question = Question("without_subject", answers.name(video), text, choices, video, facts)
+    name = answers.ask(question)
     if name not in animals:
         return observations
 
@@ -151,10 +161,10 @@ def add_subjects(
             "none": coded or {""},
         }.get(zeros, presumed or (coded if strangers else usual))
         if answers and coded and not zeros:
-            unseen = sorted(watched - coded - stated - {""})
-            watched -= {
-                n for n in unseen if ask_about_animal(n, observation.video, answers) != ZERO
-            }
+            for animal in sorted(watched - coded - stated - {""}):
+                question = make_animal_question(animal, observation.video, answers)
+                if answers.ask(question._replace(facts=(*describe_coding([observation]),))) != ZERO:
+                    watched = watched - {animal}
         return observation._replace(subjects=tuple(sorted(watched)), has_guessed_subjects=True)
 
     return [
@@ -163,10 +173,10 @@ def add_subjects(
     ]
 
 
-def ask_about_animal(animal: str, video: str, answers: StudyFile, is_needed: bool = True) -> str:
+def make_animal_question(animal: str, video: str, answers: StudyFile) -> Question:
     text = "These animals have no events, but their companions do. Zero, or not observed?"
     item, choices = f"{animal} in {answers.name(video)}", (ZERO, NOT_OBSERVED)
-    return answers.ask(Question("without_events", item, text, choices, video), is_needed)
+    return Question("without_events", item, text, choices, video)
 
 
 def _unknown_presence(observation: Observation, subjects: Sequence[str]) -> ConfigError:

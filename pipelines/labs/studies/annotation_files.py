@@ -11,7 +11,14 @@ from pipelines.labs.annotations.assumptions import describe_assumptions
 from pipelines.labs.annotations.columns import event_columns, list_leftover
 from pipelines.labs.annotations.event_files import format_of, read_file
 from pipelines.labs.annotations.observation import Annotations, Readings
-from pipelines.labs.annotations.other_programs import NO_LABELS, PREDICTED, Unread, why_not_read
+from pipelines.labs.annotations.observed_file import digest_recording
+from pipelines.labs.annotations.other_programs import (
+    NO_LABELS,
+    PREDICTED,
+    Unread,
+    repeats_project,
+    why_not_read,
+)
 from pipelines.labs.annotations.sheets import EventFile
 from pipelines.labs.annotations.table_names import PREDICTIONS, recording_name
 from pipelines.labs.studies.study_file import Question, StudyFile
@@ -42,7 +49,10 @@ def list_files(path: Path) -> list[Path]:
     """
     if not path.is_dir():
         return [path] if path.is_file() else []
-    return without_track_files(sorted([*input_files(path)] or files_below(path)))
+    files = without_track_files(sorted([*input_files(path)] or files_below(path)))
+    # The editor writes through a linked table, so the link's target is no second source.
+    targets = {file.resolve() for file in files if file.name == USUAL_TABLE and file.is_symlink()}
+    return [f for f in files if not targets or f.name == USUAL_TABLE or f.resolve() not in targets]
 
 
 def is_answers_table(path: Path) -> bool:
@@ -56,7 +66,16 @@ def ask_about_file(
     is_needed: bool = True,
     choices: tuple[str, ...] = (READ, IGNORE),
 ) -> str:
-    return answers.ask(Question("files", answers.name(file), text, choices), is_needed)
+    name = answers.name(file)
+    # A file that is read may change, since the other rules then apply to its rows.
+    facts = () if answers.get("files", name) == READ else (digest_recording(file),)
+    return answers.ask(Question("files", name, text, choices, facts=facts), is_needed)
+
+
+def _is_ignored(file: Path, answers: StudyFile) -> bool:
+    if answers.get("files", answers.name(file)) in ("", READ, SKIP_UNREADABLE):
+        return False
+    return ask_about_file(file, "Are these files part of the study?", answers) != READ
 
 
 def read_files(
@@ -77,7 +96,7 @@ def read_files(
         text = f"{problem}\nCorrect that, or skip the file if it has no events of the study."
         ask_about_file(file, text, answers, not is_training, choices=(SKIP_UNREADABLE,))
 
-    for file in (path for path in paths if answers.get("files", answers.name(path)) != IGNORE):
+    for file in (path for path in paths if not _is_ignored(path, answers)):
         try:
             if is_training and is_answers_table(file):
                 continue
@@ -92,6 +111,7 @@ def read_files(
             readings[file] = content
         elif content:
             unread[file] = content
+    unread = {file: why for file, why in unread.items() if not repeats_project(file, why, readings)}
     for file, reason in () if is_training else unread.items():
         if _has_events(open_file(file), readings) if reason == NO_LABELS else reason.has_events:
             ask(file, f"Not read ({reason.kind}): {reason.remedy}.")

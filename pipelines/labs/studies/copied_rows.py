@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from itertools import chain, product
 from pathlib import Path
 
-from pipelines.io.errors import ConfigError, listed
+from pipelines.io.errors import listed
 from pipelines.labs.annotations.annotation_table import class_key
 from pipelines.labs.annotations.intervals import ALWAYS, merged, shared
 from pipelines.labs.annotations.observation import StudyRecording
@@ -16,9 +16,9 @@ from pipelines.labs.annotations.timed_events import NOTHING, Event
 from pipelines.labs.studies.event_labels import OPEN_END, Entry, EventTable
 from pipelines.labs.studies.marked_time import is_mark, limit_to_marks
 from pipelines.labs.studies.review_rounds import collect_events
-from pipelines.labs.studies.sources import name_source
+from pipelines.labs.studies.sources import is_by_participant, name_source
 from pipelines.labs.studies.study_file import StudyFile
-from pipelines.labs.studies.study_time import convert_frames
+from pipelines.labs.studies.study_time import convert_frames, drop_late
 from pipelines.labs.studies.study_videos import is_same_entry
 
 
@@ -28,11 +28,11 @@ def list_copied_rows(
     classes: set[str],
     seconds: float,
     answers: StudyFile,
+    has_all_tiers: bool,
 ) -> list[Entry]:
     """Return the rows that replace a video's other sources. `classes` are the whole study's.
 
-    Raises:
-        ConfigError: If one table can't state the same events and observed time.
+    If one table can't state the same events and observed time, the video becomes read-only.
     """
     video = Path(recording.name)
     in_table = [part for part in recording.sources if is_same_entry(part.file, table.path)]
@@ -49,6 +49,8 @@ def list_copied_rows(
         parts = convert_frames(parts, video, [])
     foreign = [part for part in parts if not is_same_entry(part.file, table.path)]
     limited = limit_to_marks(parts, classes, lambda: (seconds, 1.0), answers, is_needed=False)
+    if is_by_participant(foreign):  # The file still says which participant has which tier.
+        limited = [part._replace(subjects=()) for part in limited]
     observed = tabulate_observed(
         [part.clipped([(0, seconds)]) for part in limited], sorted(classes)
     )
@@ -56,14 +58,17 @@ def list_copied_rows(
     events = [event for event in collect_events(foreign) if _identify(event) not in existing]
     is_unused = len(foreign) == len(parts) and any(part.coded_behaviours for part in in_table)
     if (is_unused and events) or not _is_tabular(observed, any(map(is_mark, table.read(video)))):
-        raise ConfigError(
-            f"{video}: {table.path} can't replace {listed([*digests])}, which count instead of it "
-            "or cover other times. Edit those files, or join them into one table"
+        table.refusals[video] = (
+            f"can't replace {listed([*digests])}, which count instead of it or cover other times. "
+            "Edit those files, or join them into one table"
         )
-    rows = [Entry(start, min(end, seconds), label, who) for start, end, label, who in events]
+    rows = [
+        Entry(start, min(end, seconds if start < seconds else OPEN_END), label, subject)
+        for start, end, label, subject in drop_late(events, seconds)
+    ]
     rows += (
         row
-        for row in _list_marks(foreign, observed, classes)
+        for row in _list_marks(foreign, observed, classes if has_all_tiers else set())
         if _identify(row.event) not in existing
     )
     # Rows without length list the observed animals, and declare no time complete.

@@ -79,6 +79,7 @@ class EventTable:
         self._versions: dict[Path, str] = {}  # Cached checksums of each video's rows.
         # Each video's rows in other files. They are shown, and copied at the video's first edit.
         self.copies: dict[Path, Sequence[Entry]] = {}
+        self.refusals: dict[Path, str] = {}  # Why a video's copies can only be shown.
 
     def find_videos(self) -> dict[str, Path]:
         self._refresh()
@@ -101,6 +102,9 @@ class EventTable:
             return []
         name = names[0] if names else path_cell(self._name_video(video))
         return [(entry, self._format(entry, name)) for entry in copies]
+
+    def has_copies(self, video: Path) -> bool:
+        return bool(self._list_copies(video))
 
     def read(self, video: Path) -> list[Event]:
         return [entry.event for entry in self.list_entries(video)]
@@ -145,7 +149,7 @@ class EventTable:
 
         # Other programs' files can't record that a new class is unobserved, so copy their rows.
         for video in self.copies if change(None) else ():
-            if self._list_copies(video):
+            if self.has_copies(video) and video not in self.refusals:
                 self.edit(video, [], [])
 
         def rewrite() -> None:
@@ -190,6 +194,8 @@ class EventTable:
         names = self._list_names(video) or [path_cell(self._name_video(video))]
         if version and version != self._hash_rows(video):
             raise OutdatedEditError(self.path)
+        if video in self.refusals:
+            raise OutdatedEditError(self.path, self.refusals[video])
         copies = self._list_copies(video)
         pending, position = Counter(entry.event for entry in removed), len(self._rows + copies)
         rows: list[Row] = []

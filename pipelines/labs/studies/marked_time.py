@@ -70,7 +70,8 @@ def limit_to_marks(
     whole, marked = ([*_limit(observations, classes, measure, only)] for only in (False, True))
     text = "These videos have marks, but an event or an animal outside them. What was observed?"
     video, choices = observations[0].video, ("whole_video", "only_marks")
-    question = Question("outside_marks", answers.name(video), text, choices, video)
+    rows = tuple(part.digest for part in observations)
+    question = Question("outside_marks", answers.name(video), text, choices, video, rows)
     return marked if answers.ask(question, is_needed and whole != marked) == choices[1] else whole
 
 

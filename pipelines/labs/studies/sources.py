@@ -1,11 +1,12 @@
 """Combine the sources of one video: files, or the observations of a BORIS project.
 
 No source outranks another. Sources of different animals, classes or stated time are added, equal
-events count once, and any other difference is a question (docs/studies.md).
+events count once, and any other difference is a question. So are bouts that nearly coincide
+(docs/studies.md).
 """
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import combinations, permutations, starmap
 from pathlib import Path
 
@@ -17,12 +18,13 @@ from pipelines.labs.annotations.intervals import ALWAYS, Span, merged, shared, w
 from pipelines.labs.annotations.observation import Observation, behaviour_of, companions
 from pipelines.labs.annotations.study_steps import Observations
 from pipelines.labs.annotations.timed_events import NOTHING, POINT_SECONDS, Event
-from pipelines.labs.studies.annotation_files import USUAL_TABLE
-from pipelines.labs.studies.marked_time import find_marked_part, list_marks
+from pipelines.labs.studies.marked_time import find_marked_part, is_mark, list_marks
 from pipelines.labs.studies.study_file import Question, StudyFile
 
 # Two copies of one coding differ by rounding, or by a frame if one has labels by frame.
 ROUNDING_SECONDS, FRAME_SECONDS = 0.011, 0.11
+# A corrected bout keeps its ends, in sum, within this time or this share of its duration.
+MAX_SHIFT_SECONDS, MAX_SHIFT_SHARE = 0.51, 0.25
 ADD = "add"
 _WORD = r"(?<![^\W\d_]){}(?![^\W\d_])"
 # The classes with events in each series: the files whose paths differ only in the video's name.
@@ -67,7 +69,13 @@ def digest_source(source: Observation, splits_modifiers: bool) -> str:
 def is_chosen(source: Observation, other: Observation, answers: StudyFile) -> bool:
     """Return whether the user has said to use `source` rather than `other`."""
     question, names = _make_question(source, other, answers)
-    return answers.ask(question, is_needed=False) == names[0]
+    return answers.get(*question[:2]) == names[0]
+
+
+def describe_coding(sources: Observations) -> set[tuple[str, str]]:
+    """Return the sources and classes that an answer about missing events depends on."""
+    series = {("source", source.series) for source in sources if not source.replaces}
+    return series | {("class", class_key(c)) for source in sources for c in source.coded_behaviours}
 
 
 def drop_replaced(
@@ -85,19 +93,66 @@ def drop_replaced(
             for source in remaining
             if source.digest in table.replaces.values() and source.file != table.file
         ]
-        if not (replaced and table in remaining):
+        if not (table.replaces and table in remaining):
             continue
         if any(starmap(is_selected_loser, permutations(replaced, 2))):
             # The user has given a second observer's folder, but the table copies the first's rows.
             remaining.remove(table)
-        else:
-            remaining[remaining.index(table)] = _inherit(table, replaced[-1])
-            remaining = [source for source in remaining if source not in replaced]
+            continue
+        with_copied_tiers = _find_copied_tiers(table, remaining)
+        copied = [*replaced, *(source for source in with_copied_tiers if source not in replaced)]
+        position = remaining.index(table)
+        remaining[position : position + 1] = _split_like(_inherit(table, copied), copied)
+        remaining = [
+            source.limited(dict.fromkeys(table.behaviours, ())) if source in copied else source
+            for source in remaining
+            if source not in replaced
+        ]
     return remaining
 
 
-def _inherit(table: Observation, source: Observation) -> Observation:
+def _find_copied_tiers(table: Observation, sources: Observations) -> Iterator[Observation]:
+    """Yield the parts of ELAN files of which the table has copied the tiers of its classes."""
+    classes = table.behaviours
+    for source in (source for source in sources if _is_elan(source)):
+        for parts in ([source], [part for part in sources if part.file == source.file]):
+            events = [event for part in parts for event in part.events if event.label in classes]
+            if digest_source(source._replace(events=events), False) in table.replaces.values():
+                yield source
+                break
+
+
+def _is_elan(source: Observation) -> bool:
+    return source.file.suffix.lower() == ".eaf"
+
+
+def is_by_participant(sources: Observations) -> bool:
+    """Return whether these are the participants of one ELAN file, who have different tiers."""
+    return len(sources) > 1 and all(_is_elan(s) and s.file == sources[0].file for s in sources)
+
+
+def _split_like(table: Observation, copied: Observations) -> Observations:
+    """Give each participant only the classes of its own tiers, as in the file that was copied."""
+    if not is_by_participant(copied):
+        return [table]
+    lacking = {part.name: part.unobserved.keys() for part in copied}
+    parts = []
+    for subject in sorted({*lacking, *table.subjects, *table.coded_subjects}):
+        events = [e for e in table.events if e.subject == subject or (is_mark(e) and not e.subject)]
+        part = table._replace(events=events, subjects=(subject,))
+        parts.append(part.without_behaviours({*lacking.get(subject, ())} - part.coded_behaviours))
+    return parts
+
+
+def _inherit(table: Observation, copied: Observations) -> Observation:
     """Keep what a table can't state: the place in a BORIS sequence, tracks and variables."""
+    if not copied:
+        return table
+    source = copied[-1]
+    # The other tiers of a file that was copied in part are no change.
+    in_part = (one for one in copied if one.digest not in table.replaces.values())
+    names = {name_source(one, table.file.parent) for one in in_part}
+    table = table._replace(replaces={k: v for k, v in table.replaces.items() if k not in names})
     unedited = [
         bout
         for bout in source.chapter.split_bouts
@@ -173,7 +228,7 @@ def _make_question(
     item = " + ".join(sorted(names))
     if changed:
         item += f" ({changed[0].digest})"
-        text = "A source has changed since the editor copied its rows. Which counts?"
+        text = "The editor copied other rows of a source than are read now. Which counts?"
     elif _may_be_addition(first, second):
         # The choice between two versions of one video's bouts doesn't decide this.
         item += " (no common bout)"
@@ -181,7 +236,10 @@ def _make_question(
         # That answer may be from before one of the files got corrections.
         item += " (overlapping bouts)"
         text = "These added sources have overlapping bouts in some videos. Which counts there?"
-    return Question("several_sources", item, text, (ADD, *sorted(names)), first.video), names
+    # Whether modifiers are counted apart doesn't change which source is right.
+    rows = sorted(digest_source(s, False) if s.has_modifiers else s.digest for s in (first, second))
+    choices = ADD, *sorted(names)
+    return Question("several_sources", item, text, choices, first.video, (str(rows),)), names
 
 
 def _may_be_addition(first: Observation, second: Observation) -> bool:
@@ -238,7 +296,7 @@ def _find_repeated(
 ) -> set[Event] | None:
     """Return the events of `first` that `second` repeats; None if they differ where both looked."""
     pair, markers = (first, second), find_markers(first, second)
-    if _is_revision(first, second) or _is_revision(second, first):
+    if _is_outdated_copy(first, second) or _is_outdated_copy(second, first):
         return None
     animals = list_animals(first) & list_animals(second)
     are_named = list_animals(first) and list_animals(second)
@@ -257,19 +315,38 @@ def _find_repeated(
             if not _are_equal(sides, POINT_SECONDS if is_focal else _find_tolerance(*pair)):
                 return None
             repeated.update(sides[0])
-    return repeated
+    return None if _nearly_coincide(first, second, repeated) else repeated
 
 
-def _is_revision(source: Observation, other: Observation) -> bool:
-    """Return whether `source` is an outdated copy of `other`, or only relabels its bouts."""
-    bouts, other_bouts = (
-        {e[:2] for e in side.events if e.label != NOTHING} for side in (source, other)
+def _is_outdated_copy(source: Observation, other: Observation) -> bool:
+    return name_source(other, source.file.parent) in source.replaces
+
+
+def _nearly_coincide(first: Observation, second: Observation, repeated: set[Event]) -> bool:
+    """Return whether half of the events that only one source has are the other's, renamed."""
+    if is_by_participant([first, second]):
+        return False
+    # A repeated event counts once, even if only one source names its subject.
+    copies, tolerance = [e._replace(subject="") for e in repeated], _find_tolerance(first, second)
+    rests = (
+        [
+            event
+            for event in source.events
+            if event.label != NOTHING
+            if not _has_twin(event._replace(subject=""), copies, tolerance)
+        ]
+        for source in (first, second)
     )
-    # Users correct detections anywhere, and another program's export in annotations.csv.
-    may_correct = other.is_detected or source.file.name == USUAL_TABLE
-    is_relabelled = may_correct and bool(bouts) and bouts == other_bouts
-    is_relabelled &= source.coded_behaviours.isdisjoint(other.coded_behaviours)
-    return is_relabelled or name_source(other, source.file.parent) in source.replaces
+    fewer, more = sorted(rests, key=len)
+    num_renamed = sum(any(_is_renamed(event, other) for other in more) for event in fewer)
+    return 0 < len(fewer) <= 2 * num_renamed
+
+
+def _is_renamed(event: Event, other: Event) -> bool:
+    shift = abs(event.start - other.start) + abs(event.end - other.end)
+    limit = max(MAX_SHIFT_SECONDS, MAX_SHIFT_SHARE * (event.end - event.start))
+    overlaps = event.start < other.end and other.start < event.end
+    return event[2:] != other[2:] and shift <= (limit if overlaps else FRAME_SECONDS)
 
 
 def _select_events(

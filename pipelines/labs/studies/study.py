@@ -66,6 +66,7 @@ from pipelines.labs.studies.study_scope import (
     add_unannotated,
     ask_if_replaced,
     drop_named,
+    drop_originals,
     find_contradicted,
     find_namesakes,
     is_below,
@@ -268,7 +269,8 @@ def _assemble(
         ask_if_replaced(source.path, observations, answers, source.other_side)
     unnamed = {*map(Path, contradicted)}
     if not compared or _owns_answers(source, answers, compared):
-        unnamed |= _list_unnamed(source, observations, matches, readings, answers)
+        others = _list_unnamed(source, observations, matches, readings, answers)
+        unnamed |= drop_originals(others, paths.values(), assumptions)
     paths |= {path.as_posix(): path for path in unnamed}
     # A file may be empty only in the selected tiers.
     asks_about_templates = is_budget or (
@@ -346,6 +348,7 @@ def _list_unnamed(
         videos += list_videos(source.path, True) if source.path.is_dir() else ()
     names = [name for reading in readings.values() for name in reading.skipped]
     names += (name for part in observations for name, _ in part.chapter.playlist)
+    names += (name for part in observations for name in part.other_cameras)
     if drop_named(videos, named) and source.path.is_file() and not source.dataset:
         # Another file may annotate the other videos of the folder.
         folder = source.path.parent

@@ -2,11 +2,18 @@
 
 Code that needs an answer calls `StudyFile.ask`, and then `check_answered` before any long work.
 Only the `motion` command prompts: it catches the error, stores the answers and starts again.
+
+An answer holds only for its *scope*: the digests of the facts that the question was about, each
+hashed with the content of its video. They are written behind the answer at its first use.
 """
 
+import json
 import os
+import re
 from collections import defaultdict
 from collections.abc import Container, Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import cache, partial
 from pathlib import Path
 from textwrap import indent
 from typing import NamedTuple
@@ -14,9 +21,10 @@ from typing import NamedTuple
 import yaml
 
 from pipelines.io.atomic import decoded, rewrite_file, update_file
-from pipelines.io.errors import ConfigError, check_one_of, listed
+from pipelines.io.errors import ConfigError, PipelineError, check_one_of, listed
 from pipelines.io.file_identity import digest_of
 from pipelines.io.system import absolute, relative
+from pipelines.labs.annotations.observed_file import digest_recording
 
 STUDY_FILE = "study.yaml"
 KEYS = (
@@ -29,13 +37,15 @@ KEYS = (
     "without_subject",
     "independent",
     "units",
+    "spellings",
 )
 # A column with fewer values may hold treatments or species, rather than independent units.
 MIN_UNITS = 5
 # An answer to `independent` names the columns of animals that it divides, so it hides no new one.
 IGNORING = " ignoring "
 _HEADER = "# Your answers about this study's files. Delete one to be asked again.\n"
-Answers = dict[tuple[str, str], str]  # by key and item
+ALWAYS_VALID = "always"  # The scope of an answer that no change outdates.
+_SCOPED = re.compile(rf"(.*) @((?: [0-9a-f]{{8}}| {ALWAYS_VALID})+)")
 
 
 class Question(NamedTuple):
@@ -44,6 +54,19 @@ class Question(NamedTuple):
     text: str  # Questions with the same text are asked together.
     choices: tuple[str, ...] = ()  # Empty if any text is an answer.
     video: str = ""  # The recording concerned: a command that leaves it out doesn't ask.
+    facts: tuple[object, ...] = ()  # The sources, classes, animals or rows that it is about.
+    lasting: str = ""  # A choice that stays right if the facts change.
+    default: str = ""  # An outdated answer.
+    remark: str = ""  # Why a stored answer was not used.
+
+
+class _Answer(NamedTuple):
+    text: str
+    scope: set[str]  # Empty until its first use.
+    span: slice  # Its position in the file.
+
+
+Answers = dict[tuple[str, str], list[_Answer]]  # By key and item, from the oldest to the latest.
 
 
 class OpenQuestionsError(ConfigError):
@@ -57,18 +80,20 @@ class OpenQuestionsError(ConfigError):
         ]
         for text, group in self.by_text.items():
             blanks = {question: f"<{'|'.join(question.choices) or 'value'}>" for question in group}
-            lines.append(f"{indent(text, '# ')}\n{_format(blanks)}")
+            comment = "\n".join([text, *(question.remark for question in group if question.remark)])
+            lines.append(f"{indent(comment, '# ')}\n{_format(blanks)}")
         super().__init__("\n".join(lines).rstrip())
 
     def prompt(self) -> None:
         """Ask the questions in the terminal, and store the answers."""
         for text, group in self.by_text.items():
-            print(text, *(f"  {question.item}" for question in group if question.item), sep="\n")  # noqa: T201
-            answer, choices = "each", {question.choices for question in group}
-            if len(group) > 1 and len(choices) == 1 and group[0].choices:
-                answer = _prompt("All of them", [*group[0].choices, "each"])
+            items = filter(None, (question.remark or question.item for question in group))
+            print(text, *items, sep="\n  ")  # noqa: T201
+            answer, menus = "each", {(question.choices, question.default) for question in group}
+            if len(group) > 1 and len(menus) == 1 and group[0].choices:
+                answer = _prompt("All of them", [*group[0].choices, "each"], group[0].default)
             answers = {
-                question: _prompt(question.item or question.key, question.choices)
+                question: _prompt(question.item or question.key, question.choices, question.default)
                 if answer == "each"
                 else answer
                 for question in group
@@ -89,9 +114,13 @@ class StudyFile:
             self.folder = Path(relative(nearest))
         self.paths = [*filter(is_study_file, _list_paths(self.folder))]  # Those that exist.
         self.questions: list[Question] = []  # Those that are open.
-        self._answers: Answers = {}
+        self._answers: Answers = defaultdict(list)
         for file in self.paths:
-            self._answers |= _read_answers(file)
+            for entry, answers in _read_answers(file).items():
+                self._answers[entry] += answers
+        self._spellings = {(key, _simplify(item)): item for key, item in self._answers}
+        self._new_scopes = defaultdict[tuple[str, str], set[str]](set)
+        self._digest_video = cache(digest_recording)
 
     @property
     def path(self) -> Path:
@@ -108,20 +137,66 @@ class StudyFile:
         return relative(path, self.folder) if os.path.lexists(path) else Path(path).as_posix()
 
     def get(self, key: str, item: str = "") -> str:
-        return self._answers.get((key, item), "")
+        """Return the latest answer, even if it is invalid or outdated."""
+        return answers[-1].text if (answers := self._answers.get((key, item))) else ""
 
     def ask(self, question: Question, is_needed: bool = True) -> str:
-        """Return the stored answer. Without a valid one return "", and note the question."""
-        answer = self.get(question.key, question.item)
-        is_valid = answer in question.choices if question.choices else not answer.startswith("<")
-        if answer and is_valid:
+        """Return the latest answer that holds. Without one return "", and note the question."""
+        latest, choices = self.get(question.key, question.item), question.choices
+        if not latest:
+            if item := self._spellings.get((question.key, _simplify(question.item))):
+                remark = f"{question.item}: no answer has exactly this name, only `{item}`"
+                question = question._replace(remark=remark)
+        elif latest not in choices if choices else latest.startswith("<"):
+            is_needed |= _simplify(latest) in map(_simplify, choices)
+            expected = " or ".join(choices) or "a value"
+            remark = f"{question.item or question.key}: expected {expected}, found `{latest}`"
+            question = question._replace(remark=remark)
+        elif answer := self._find_valid(question):
             return answer
+        else:
+            remark = f"{question.item}: the study has changed since you answered {latest}"
+            question = question._replace(default=latest, remark=remark)
         if is_needed:
             self.questions.append(question)
         return ""
 
+    def _find_valid(self, question: Question) -> str:
+        answers = self._answers[question[:2]]
+        content = self._digest_video(Path(question.video)) if question.video else ""
+        facts = question.facts + ("video",) * bool(content and not question.facts)
+        scope = {digest_of(ascii([content, fact]).encode())[:8] for fact in facts}
+        if not answers[-1].scope:
+            self._new_scopes[question[:2]] |= scope
+            return answers[-1].text
+        # An earlier answer may still hold, such as the one for another observer's file.
+        for text, stored, _ in reversed(answers):
+            if stored and (scope <= stored or ALWAYS_VALID in stored):
+                return text if text in question.choices or not question.choices else ""
+        return question.lasting if {one.text for one in answers} == {question.lasting} else ""
+
+    def _write_scopes(self, path: Path) -> None:
+        """Write the scope behind each answer that had none. The rest of the file stays as it is."""
+        text, encoding = decoded(path, path.read_bytes())
+        latest = {entry: answers[-1] for entry, answers in _read_answers(path).items()}
+        for entry in sorted(latest, key=lambda entry: -latest[entry].span.start):
+            answer, scope, span = latest[entry]
+            is_plain = text[span][:1] not in "&|>"  # Leave YAML's anchors and blocks intact.
+            if is_plain and answer == self.get(*entry) and self._new_scopes[entry] - scope:
+                scoped = " ".join([answer, "@", *sorted(scope | self._new_scopes[entry])])
+                quoted = json.dumps(scoped, ensure_ascii=False)
+                text = text[: span.start] + quoted + text[span.stop :]
+        rewrite_file(path, text.encode(encoding))
+
+    def store_scopes(self) -> None:
+        for path in self.paths if any(self._new_scopes.values()) else ():
+            with suppress(OSError, PipelineError):  # The study may be read-only.
+                update_file(path, partial(self._write_scopes, path))
+        self._new_scopes.clear()
+
     def check_answered(self, videos: Container[str] | None = None) -> None:
         """Raise the open questions, or only those that matter for some `videos`."""
+        self.store_scopes()
         if questions := [
             q for q in self.questions if videos is None or q.video in videos or not q.video
         ]:
@@ -159,14 +234,14 @@ def _has_answers(folder: Path) -> bool:
 def _read_entries(path: Path) -> list[tuple[yaml.Node, yaml.Node]]:
     """Parse to nodes, which keep repeated keys, and names such as `01` and `no` as text."""
     try:
-        root = yaml.compose(path.read_bytes(), yaml.BaseLoader)
+        root = yaml.compose(decoded(path, path.read_bytes(), ConfigError)[0], yaml.BaseLoader)
     except yaml.YAMLError as error:
         raise ConfigError(f"{path}: expected YAML, found an error: {error}") from None
     return root.value if isinstance(root, yaml.MappingNode) else []
 
 
 def _read_answers(path: Path) -> Answers:
-    answers = {}
+    answers = defaultdict(list)
     for key, node in _read_entries(path):
         check_one_of(str(path), key.value, KEYS)
         is_mapping = isinstance(node, yaml.MappingNode)
@@ -174,8 +249,15 @@ def _read_answers(path: Path) -> Answers:
             if not (isinstance(item.value, str) and isinstance(answer.value, str)):
                 line = answer.start_mark.line + 1
                 raise ConfigError(f"{path} line {line}: expected NAME: ANSWER, found a list")
-            answers[key.value, item.value] = answer.value
+            scoped = _SCOPED.fullmatch(answer.value)
+            text, scope = scoped.groups() if scoped else (answer.value, "")
+            span = slice(answer.start_mark.index, answer.end_mark.index)
+            answers[key.value, item.value].append(_Answer(text, {*scope.split()}, span))
     return answers
+
+
+def _simplify(text: str) -> str:
+    return re.sub(r"[\W_]", "", text.casefold())
 
 
 def _format(answers: Mapping[Question, str]) -> str:
@@ -186,12 +268,13 @@ def _format(answers: Mapping[Question, str]) -> str:
     return yaml.safe_dump(flat, allow_unicode=True, sort_keys=False, width=10_000)
 
 
-def _prompt(label: str, choices: Sequence[str]) -> str:
+def _prompt(label: str, choices: Sequence[str], default: str) -> str:
     by_number = {str(number): choice for number, choice in enumerate(choices, 1)}
     menu = listed([f"{number} = {choice}" for number, choice in by_number.items()], len(choices))
+    hint = "; ".join(filter(None, [menu, default and f"Enter = {default}"]))
     while True:
         try:
-            reply = input(f"{label} [{menu}]: " if choices else f"{label}: ").strip()
+            reply = input(f"{label} [{hint}]: " if hint else f"{label}: ").strip() or default
         except EOFError:
             raise ConfigError(f"{label}: expected an answer, found the end of the input") from None
         if reply in choices or reply in by_number or (reply and not choices):

@@ -33,6 +33,7 @@ from pipelines.labs.studies.review_rounds import drop_earlier_rounds
 from pipelines.labs.studies.sources import (
     SeriesClasses,
     combine_sources,
+    describe_coding,
     drop_replaced,
     find_markers,
     list_animals,
@@ -248,15 +249,16 @@ def _list_delegated(
     return {
         label
         for label in sorted(other_labels - labels)
-        if _ask_about_class(part.series, label, part.video, answers, True) != ZERO
+        if _ask_about_class(part.series, label, [part], answers, True) != ZERO
     }
 
 
 def _ask_about_class(
-    where: str, label: str, video: str, answers: StudyFile, is_needed: bool
+    where: str, label: str, parts: Observations, answers: StudyFile, is_needed: bool
 ) -> str:
     text = "These lack the tier, column or file of a class. Is it zero there, or not observed?"
-    question = Question("without_events", f"{label} in {where}", text, (ZERO, NOT_OBSERVED), video)
+    item, facts = f"{label} in {where}", (*describe_coding(parts),)
+    question = Question("without_events", item, text, (ZERO, NOT_OBSERVED), parts[0].video, facts)
     return answers.ask(question, is_needed)
 
 
@@ -271,10 +273,8 @@ def complete_classes(
         if observed_time(observations, None, label):
             continue
         is_open = label in annotated and not all(_states_classes(part) for part in observations)
-        if (
-            is_open
-            and _ask_about_class(answers.name(name), label, name, answers, is_needed) == ZERO
-        ):
+        where = answers.name(name)
+        if is_open and _ask_about_class(where, label, observations, answers, is_needed) == ZERO:
             observations[:] = [
                 part._replace(
                     scheme=part.scheme._replace(behaviours=part.scheme.behaviours | {label}),

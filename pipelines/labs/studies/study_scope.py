@@ -5,16 +5,16 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
-from itertools import takewhile
+from itertools import chain, takewhile
 from os.path import isdir, isfile
 from pathlib import Path, PurePosixPath
 
-from pipelines.io.errors import PipelineError
+from pipelines.io.errors import RECORDING_ERRORS, PipelineError
 from pipelines.io.system import absolute
 from pipelines.labs.annotations.assumptions import Assumption
 from pipelines.labs.annotations.event_files import FORMATS
 from pipelines.labs.annotations.intervals import ALWAYS
-from pipelines.labs.annotations.observation import Observation, Readings
+from pipelines.labs.annotations.observation import Observation, Readings, companions
 from pipelines.labs.annotations.observed_file import digest_recording, read_digests
 from pipelines.labs.annotations.sheets import EventFile, ending_of
 from pipelines.labs.annotations.study_steps import Observations
@@ -26,6 +26,7 @@ from pipelines.labs.studies.annotation_files import (
     list_files,
     read_files,
 )
+from pipelines.labs.studies.sources import FRAME_SECONDS, describe_coding
 from pipelines.labs.studies.study_file import STUDY_FILE, Question, StudyFile
 from pipelines.labs.studies.study_videos import Mention, RecordingIndex, VideoMatcher, locate
 from pipelines.labs.tracks.track_files import without_track_files
@@ -78,6 +79,7 @@ def read_outside(
     readings, paths = {}, {}
     spellings, matcher = {locate(video): video for video in videos}, VideoMatcher(answers.folder)
     outer_matcher = VideoMatcher(_find_outer_study(answers) or answers.folder)
+    list_link_targets = cache(lambda: {file.resolve() for file in list_files(answers.folder)})
     for file in list_outside_files(folder, answers):
         if excluded and is_below(file, excluded):
             continue
@@ -97,7 +99,9 @@ def read_outside(
             if locate(video) not in spellings:
                 continue
             is_detected = any(part.is_detected for part in reading[file].observations)
-            if not is_above or (not is_detected and ask_about_file(file, ABOVE, answers) == READ):
+            if is_above and (is_detected or file.resolve() in list_link_targets()):
+                continue
+            if not is_above or ask_about_file(file, ABOVE, answers) == READ:
                 readings[file], paths[mention] = reading[file], spellings[locate(video)]
     return readings, paths
 
@@ -142,7 +146,7 @@ def find_namesakes(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterato
         # A converted video has another digest too, but usually also another extension.
         is_doubtful = is_on_disk or is_named or (digest and Path(name).name == video.name)
         question = Question("unusable_videos", answers.name(name), text, ("same_video", SKIP))
-        if is_doubtful and answers.ask(question) == SKIP:
+        if is_doubtful and answers.ask(question._replace(facts=(digest_recording(video),))) == SKIP:
             yield file, name
 
 
@@ -165,7 +169,8 @@ def ask_if_replaced(
 def make_video_question(video: Path | str, answers: StudyFile) -> Question:
     text = "These videos have no annotations. Did they show no events, or were they not annotated?"
     choices = NO_EVENTS, NOT_ANNOTATED
-    return Question("videos_without_annotations", answers.name(video), text, choices, str(video))
+    key, item = "videos_without_annotations", answers.name(video)
+    return Question(key, item, text, choices, str(video), lasting=NOT_ANNOTATED)
 
 
 def find_contradicted(observations: Observations, answers: StudyFile, is_needed: bool) -> set[str]:
@@ -175,11 +180,11 @@ def find_contradicted(observations: Observations, answers: StudyFile, is_needed:
         return set()
     videos = set()
     for part in (part for part in observations if part.video not in annotated):
-        if answers.ask(make_video_question(part.video, answers), is_needed=False) == NO_EVENTS:
+        if answers.get(*make_video_question(part.video, answers)[:2]) == NO_EVENTS:
             text = "A model has searched videos that you said have no events. Which counts?"
             names = part.series, STUDY_FILE
             question = Question("several_sources", " + ".join(names), text, names, part.video)
-            if not is_needed or answers.ask(question) == STUDY_FILE:
+            if not is_needed or answers.ask(question._replace(facts=(part.digest,))) == STUDY_FILE:
                 videos.add(part.video)
     return videos
 
@@ -195,10 +200,13 @@ def add_unannotated(
     """Ask about `videos`, which no file names, and about ELAN templates that nobody filled in."""
     coded = {part.video for part in observations if part.events or not _may_be_template(part)}
     blank = {part.video for part in observations} - coded
-    left_out = set()
+    left_out, annotated = set(), [part for part in observations if not part.is_detected]
+    # A video without events gets zeros for all classes, and for the animals of a single group.
+    groups = {*map(frozenset, companions(part.coded_subjects for part in annotated).values())}
+    facts = (*describe_coding(annotated), *(chain(*groups) if len(groups) == 1 else ()))
     for video in sorted({*blank, *(path.as_posix() for path in videos)}):
         is_asked = asks_about_templates if video in blank else is_needed
-        answer = answers.ask(make_video_question(video, answers), is_asked)
+        answer = answers.ask(make_video_question(video, answers)._replace(facts=facts), is_asked)
         if answer == NO_EVENTS:
             file = answers.paths[-1]
             yield Observation(video, [Event(*ALWAYS, NOTHING)], file=file, series=file.name)
@@ -218,6 +226,24 @@ def list_videos(folder: Path, is_recursive: bool) -> Iterator[Path]:
     files = takewhile(lambda file: is_recursive or "/" not in file.path, find_video_files(folder))
     index = RecordingIndex(folder, [file.path for file in files if file.is_usable])
     return (folder / path for path in index.paths)
+
+
+def drop_originals(
+    videos: set[Path], annotated: Collection[Path], assumptions: list[Assumption]
+) -> set[Path]:
+    """Drop raw/a.mov if mp4/a.mp4 is annotated and as long, and nothing in raw/ is annotated."""
+    folders, by_stem = {locate(path).parent for path in annotated}, {p.stem: p for p in annotated}
+    text = "taken for the original of the annotated video of the same name and length"
+    for video in sorted(videos):
+        twin = by_stem.get(video.stem, video)
+        if twin.suffix.lower() != video.suffix.lower() and locate(video).parent not in folders:
+            from pipelines.labs.tracks.recording_times import recording_length  # slow to load
+
+            with suppress(*RECORDING_ERRORS):
+                if abs(recording_length(video)[0] - recording_length(twin)[0]) < FRAME_SECONDS:
+                    assumptions.append(Assumption("video", text, video.as_posix()))
+                    videos = videos - {video}
+    return videos
 
 
 def drop_named(videos: Iterable[Path], names: Sequence[Path]) -> set[Path]:

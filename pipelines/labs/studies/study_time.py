@@ -149,9 +149,10 @@ def place_on_timeline(
         observation = observation._replace(events=events)
         if duration:
             name, _, seconds, fps, gaps = duration
-            assumptions += check_times(events, seconds, name)
+            assumptions += check_times(events, seconds, name, observation.file)
+            observation = observation._replace(events=drop_late(events, seconds))
             observation = _limit_to_search(observation, duration, assumptions)
-            # Times are rounded, so an event may start just after the video's end.
+            # Times are rounded, so a point event may be just after the video's end.
             observation = observation.retimed(lambda time: min(time, duration.seconds))
             observation = observation.clipped(without([(0.0, seconds)], gaps))
             observation = observation._replace(video=name, seconds=seconds, fps=fps)
@@ -196,7 +197,14 @@ def count_labelled_frames(observations: Observations) -> int:
     return max(counts, default=0)
 
 
-def check_times(events: Iterable[Event], seconds: float, name: str) -> Iterator[Assumption]:
+def drop_late(events: Iterable[Event], seconds: float) -> list[Event]:
+    """Drop the bouts that start just after the last frame, as when the sound runs longer."""
+    return [e for e in events if e.start == e.end or not 0 <= e.start - seconds <= SLACK_SECONDS]
+
+
+def check_times(
+    events: Iterable[Event], seconds: float, name: str, file: Path | str = "its annotations"
+) -> Iterator[Assumption]:
     """Refuse an event that starts after its recording, and report one that ends after it.
 
     >>> [assumption.where for assumption in check_times([Event(40, 800, "run")], 55, "a.mp4")]
@@ -204,25 +212,24 @@ def check_times(events: Iterable[Event], seconds: float, name: str) -> Iterator[
     """
     hint = ". Also check the frame rate of the tracks" if is_track_file(name) else ""
     for event in events:
+        row = f"{event.label} at {event.start:g} s in {file}"
         if event.start > seconds + SLACK_SECONDS:
             raise DatasetError(
-                f"{name}: expected events within its {seconds:.0f} s, found "
-                f"{event.label} at {event.start:g} s. Check that it is the video that was "
-                "annotated. In a table, give times in seconds, such as 62.5 or 1:02.5; for frame "
-                f"numbers, name the columns start_frame and end_frame{hint}"
+                f"{name}: expected events within its {seconds:.0f} s, found {row}. Check that it "
+                "is the video that was annotated. In a table, give times in seconds, such as 62.5 "
+                f"or 1:02.5; for frame numbers, name the columns start_frame and end_frame{hint}"
             )
-        if seconds + SLACK_SECONDS < event.end < float("inf"):
-            text = (
-                f"it lasts {seconds:.0f} s, but {event.label} at {event.start:g} s ends at "
-                f"{event.end:g} s: is that a typo?"
-            )
+        if not drop_late([event], seconds):
+            yield Assumption("time", f"it lasts {seconds:g} s, so {row} is left out", name)
+        elif seconds + SLACK_SECONDS < event.end < float("inf"):
+            text = f"it lasts {seconds:.0f} s, but {row} ends at {event.end:g} s: is that a typo?"
             yield Assumption("time", text, name)
 
 
 def review_times(recordings: Iterable[StudyRecording], folder: Path) -> list[Assumption]:
     """Return a time budget's warnings about times, for commands that convert times later.
 
-    Unusable recordings are left for those commands to report, and open questions for the budget.
+    Unreadable recordings are left for those commands to report, and open questions for the budget.
     """
     assumptions, answers = list[Assumption](), StudyFile(folder)
     reviewed = []
@@ -230,6 +237,10 @@ def review_times(recordings: Iterable[StudyRecording], folder: Path) -> list[Ass
         reviewed.append(recording)
         with suppress(*RECORDING_ERRORS):
             duration = measure_duration([recording], assumptions)
-            place_on_timeline(recording.observations, duration, assumptions, answers)
+            try:
+                place_on_timeline(recording.observations, duration, assumptions, answers)
+            except DatasetError as error:
+                assumptions.append(Assumption("time", str(error)))
+    answers.store_scopes()
     check_player_times(reviewed)
     return assumptions

@@ -510,12 +510,12 @@ def count_events(path):
 
 @pytest.mark.slow
 def test_models_of_different_behaviours_stay_apart(caplog):
-    attacks = searched(VIDEO, (1, 4, "attack", 0.9), (6, 7, "attack", 0.9))
+    attacks = searched(VIDEO, (1, 4, "attack", 0.9), (7, 8, "attack", 0.9))
     write_search("social.csv", attacks, classes=["attack"], model="social")
     correct()
     assert count_events(".")[:3] == [("attack", 2), ("groom", 1), ("rear", 3)]
 
-    edit("social.csv", [(6, 7, "attack")], [(0, 20, "nothing", "reviewed")])
+    edit("social.csv", [(7, 8, "attack")], [(0, 20, "nothing", "reviewed")])
     assert "--table" not in caplog.text
     for name in "events", "social":
         motion(f"label {name}.csv --into train")

@@ -24,6 +24,7 @@ from pipelines import PipelineError, agreement, time_budget
 from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.settings.datasets import CsvOptions
 from tests import ledger
+from tests.answers import answered
 from tests.ledger import ADDED, ANIMALS, DETECTABLE, SLOT_SECONDS, SLOTS, SOCIAL, Scoring, cells
 from tests.searches import SECONDS, motion, searched, write_search
 
@@ -293,7 +294,8 @@ class Study(RuleBasedStateMachine):
 
     @invariant()
     def the_folder_of_all_rounds_has_the_latest_of_each_model(self):
-        rows = self._read(read_budget, "searches")
+        # The two models' bouts share the ledger's few slots, so they may coincide.
+        rows = answered(lambda: self._read(read_budget, "searches"), "add")
         for review in self.reviews["first"], self.reviews["social"]:
             expected = self._budget(review.bouts, review.searched, review.marked)
             assert {key: rows.get(key) for key in expected} == expected

@@ -134,7 +134,7 @@ def test_renaming_folders_and_coding_passes(new_folder, video, file, root, names
     folder = new_folder(root, [video.format(n=n) for n in (1, 2, 3)])
     for n, (name, label) in product((1, 2, 3), zip(names, LABELS, strict=True)):
         if (n, label) != (missing, "rear"):
-            row = Path(video.format(n=n)).name, label, 1, 3
+            row = Path(video.format(n=n)).name, label, *((1, 3) if label == "groom" else (5, 7))
             save(folder / file.format(n=n, name=name), "video,label,start,end", [row])
 
     assert totals(folder) == {("", "groom"): (36, 3, 6, 6), ("", "rear"): (24, 2, 4, 4)}

@@ -9,6 +9,8 @@ from tests.unit.labs.observations.test_observed_time import budget, kappas
 
 pytestmark = pytest.mark.usefixtures("usual_answers", "two_days")
 
+TIMES = {"groom": "1,3", "rear": "4,6"}
+
 
 @pytest.fixture
 def two_days(tmp_path, monkeypatch):
@@ -53,14 +55,14 @@ def counts():
 @pytest.mark.parametrize("name", ["{label}/{day}.csv", "{label}/{day}_events.txt"])
 def test_a_recording_without_the_file_of_a_pass_is_not_labelled_for_it(name):
     for day, label in (("day1", "groom"), ("day1", "rear"), ("day2", "groom")):
-        write(name.format(day=day, label=label), f"start,end,label\n1,3,{label}\n")
+        write(name.format(day=day, label=label), f"start,end,label\n{TIMES[label]},{label}\n")
 
     assert counts() == {"day1 groom": 1, "day1 rear": 1, "day2 groom": 1}
 
 
 def test_a_file_outside_the_passes_gives_no_zero_either():
     for name, label in (("groom/day1", "groom"), ("rear/day1", "rear"), ("late/day2", "groom")):
-        write(f"{name}.csv", f"start,end,label\n1,3,{label}\n")
+        write(f"{name}.csv", f"start,end,label\n{TIMES[label]},{label}\n")
 
     assert "day2 rear" not in counts()
 

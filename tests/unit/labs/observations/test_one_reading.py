@@ -225,13 +225,12 @@ def test_every_format_has_a_writer(root):
 def test_one_file_and_then_another_with_a_further_behaviour(new_root, write, data):
     root, labels = new_root(), {name: data.draw(texts(write)) for name in ("groom", "rear")}
     write(root / "a", labels)
-    assert read(root) == labels
+    assert answered(lambda: read(root), "add") == labels  # Bouts may coincide by chance.
 
     other = data.draw(st.sampled_from(WRITERS))
     further = {"walk": data.draw(texts(other))}
     other(root / "b", further)
-    if {*spans(further["walk"])}.isdisjoint(event[:2] for event in events(labels)):  # no renaming
-        assert read(root) == labels | further
+    assert answered(lambda: read(root), "add") == labels | further
 
 
 @pytest.mark.parametrize("write", WRITERS)
@@ -272,7 +271,7 @@ def test_a_row_of_nothing_is_about_the_behaviours_of_its_table(root):
 
 def test_a_table_for_each_animal_covers_only_its_recordings(root):
     table(root / "a", GROOM, ["day1", "day2"], "male")
-    table(root / "b", GROOM, subject="female")
+    table(root / "b", {"groom": "....##.."}, subject="female")
     assert pipelines.time_budget(root, zeros="none")["subject"].tolist() == [
         "female",
         "male",
@@ -302,7 +301,7 @@ def test_trials_of_one_video_may_show_different_animals(root, line):
 def test_an_animal_keeps_its_name_in_a_video_of_its_own(root):
     for name, animal, video in (("a", "m1", "v.mp4"), ("b", "m2", "v.mp4"), ("c", "m1", "w.mp4")):
         more = [["Trial name", name], ["Mouse ID", animal], ["Video file", video]]
-        ethovision(root / name, {"groom": ".##....."}, more=more)
+        ethovision(root / name, {"groom": ".##....." if animal == "m1" else "....##.."}, more=more)
 
     totals = pipelines.time_budget(root).groupby("subject")["total"].sum()
     assert totals.to_dict() == {"m1": 4, "m2": 2}

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from pipelines import PipelineError, time_budget
 from pipelines.labs.annotations.sheets import EventFile
 from pipelines.labs.observations.variables import VariableTable
+from tests.answers import answered
 from tests.searches import searched, write_search
 
 
@@ -105,9 +106,9 @@ def test_a_variables_name_is_case_insensitive():
     assert result.iloc[:, 14:].to_dict("list") == {"treatment": [*"zzyy"]}
 
 
-def test_values_that_differ_in_case_stay_apart_with_a_warning(caplog):
-    assert {*budget("video,genotype\na,Aa\nb,aa\n")["genotype"]} == {"Aa", "aa"}
-    assert "Aa and aa" in caplog.text
+def test_values_that_differ_in_case_may_stay_apart():
+    table = answered(lambda: budget("video,genotype\na,Aa\nb,aa\n"), "different")
+    assert {*table["genotype"]} == {"Aa", "aa"}
 
 
 @pytest.mark.slow

@@ -157,7 +157,7 @@ def test_a_listed_animal_is_not_limited_by_the_marks_of_another():
 
 def test_a_pass_that_only_lists_an_animal_is_not_limited_by_the_marks_of_another():
     write("groom.csv", "a.avi,1,3,groom,ann", "b.avi,0,4,nothing,", "b.avi,1,3,groom,ann")
-    write("rear.csv", "a.avi,1,3,rear,ann", "b.avi,,,nothing,ann")
+    write("rear.csv", "a.avi,5,7,rear,ann", "b.avi,,,nothing,ann")
     assert budget(".", "label", "observed")[-2:] == [["groom", 4], ["rear", 20]]
 
 
@@ -171,7 +171,8 @@ def test_a_class_that_one_session_never_saw_is_observed_in_both():
 def test_passes_in_sessions_keep_their_own_classes():
     for label, videos in (("groom", "ab"), ("rear", "a")):
         for start in (0, 10):
-            rows = f"{start},{start + 10},nothing,", f"{start + 1},{start + 3},{label},"
+            onset = start + (1 if label == "groom" else 5)
+            rows = f"{start},{start + 10},nothing,", f"{onset},{onset + 2},{label},"
             write(f"{label}_{start}.csv", *(f"{v}.avi,{row}" for v in videos for row in rows))
     assert budget(".", "label", "observed") == [["groom", 20], ["rear", 20], ["groom", 20]]
 
@@ -245,7 +246,7 @@ def test_an_event_in_another_files_mark_needs_its_class_listed():
             [
                 ["a 0 6 nothing", "a 1 2 groom", "a 3 4 rear"],
                 ["a 6 16 nothing", "a 7 8 groom"],
-                ["a 6 10 nothing", "a 7 8 rear"],
+                ["a 6 10 nothing", "a 8 9 rear"],
             ],
             [16, 10],
         ),

@@ -70,6 +70,7 @@ class Editor:
             },
             **journal_handlers(self._list_journals, self._lock),
             "GET recordings": self._list_recordings,
+            "GET versions": self._list_versions,
             "GET classes": self._list_classes,
             "GET media/<int:index>": lambda index: as_json(self._find_playback(index).describe()),
             f"GET sheet/{sheet}": self._read_sheet,
@@ -133,6 +134,13 @@ class Editor:
                     for item, progress in zip(items, saved, strict=True)
                 ]
             )
+
+    def _list_versions(self) -> Response:
+        versions = []
+        for item in self._playlist.items:
+            with self._lock:  # A save need not wait for all recordings.
+                versions.append(item.table.read_version(item.path))
+        return as_json(versions)
 
     def _edit(self, index: int, sent: bytes) -> Response:
         item, edit = self._find_item(index), decoded(sent, Edit)

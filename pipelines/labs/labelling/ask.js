@@ -11,6 +11,7 @@
 //   saves.numPending          The number of changes not yet stored. Closing the tab then asks.
 //   saves.isBlocked           Whether a save waits for the user. Accept no further change then.
 //   saves.onBlocked         Set it to a function, to be called when a save begins to wait.
+//   saves.onPoll            Set it to a function, to be awaited before each check for lost changes.
 const saves = { numPending: 0, isBlocked: false, last: Promise.resolve() };
 const INVALID = 400;
 const OUTDATED = 412;

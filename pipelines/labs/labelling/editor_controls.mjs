@@ -1,4 +1,5 @@
 // Show the editor's state in its lists, buttons, captions and messages.
+import { frameAt, lastFrame } from "./editor_frames.mjs";
 import { isWithin, roundTime, totalSeconds } from "./editor_intervals.mjs";
 import { MAX_WATCHED_SPEED } from "./editor_playback.mjs";
 import {
@@ -201,8 +202,10 @@ function drawTexts(state, target, saveStatus) {
   const hint = state.isReview
     ? "Watch the recording, and correct what is wrong\nA right detection needs no key."
     : "No event is selected\nClick one, or press ↓ to play the next.";
+  const { media } = recordingOf(state);
+  const frame = Math.min(frameAt(media, state.time), lastFrame(media));
   const texts = {
-    time: `${clock(state.time)} / ${clock(recordingOf(state).media.seconds)}`,
+    time: `${clock(state.time)} / ${clock(media.seconds)}, frame ${frame}`,
     speed: `${state.speed}×${state.speed > MAX_WATCHED_SPEED ? " (too fast to count as watched)" : ""}`,
     playing: isPlaying(state) ? "Pause" : "Play",
     unwatched: clock(totalSeconds(listUnwatched(state))),

@@ -71,12 +71,25 @@ export class Page {
     const classes = await this.saver.afterEdits(() => saved(path, request));
     if (!classes) return this.#apply("setClasses", [...this.state.classes]);
     const hasNewMarks = path === "absent" || classes.length !== this.state.classes.length;
-    const recordings = hasNewMarks && (await answered("recordings"));
-    if (recordings) {
-      this.saver.takeVersions(recordings);
-      this.#apply("setEntries", recordings);
-    }
+    if (hasNewMarks) await this.#readEntries();
     this.#apply("setClasses", classes, message);
+  }
+
+  async #readEntries() {
+    const recordings = await this.saver.afterEdits(() => answered("recordings"));
+    if (!recordings) return;
+    this.saver.takeVersions(recordings);
+    this.#apply("setEntries", recordings);
+  }
+
+  // Show the edits of other programs and tabs.
+  async #followTable() {
+    if (!(await this.saver.isOutdated(async () => (await requestJson("versions")).json))) return;
+    await this.#enqueue(async () => {
+      const classes = await answered("classes");
+      await this.#readEntries();
+      if (classes) this.#apply("setClasses", classes, "The table was changed elsewhere.");
+    });
   }
 
   // Run commands in order, since one may wait for the server. None waits for "Try again".
@@ -146,6 +159,7 @@ export class Page {
       const action = translateKeyUp(this.state, event);
       if (action) send(...action);
     };
+    saves.onPoll = () => this.#followTable();
     window.onblur = () => send("loseFocus");
     setInterval(() => this.#saveProgress(this.state), PROGRESS_MS);
     window.onbeforeunload = (event) => {

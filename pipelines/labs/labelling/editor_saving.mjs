@@ -25,6 +25,14 @@ export class Saver {
     this.#versions = recordings.map(({ version }) => version);
   }
 
+  // Return whether `readVersions` shows an edit that this tab has not made.
+  async isOutdated(readVersions) {
+    const before = String(this.#versions);
+    const versions = await readVersions();
+    const isIdle = this.status === "Saved" && before === String(this.#versions);
+    return Boolean(versions) && isIdle && before !== String(versions);
+  }
+
   // Run a request once all earlier edits are stored.
   afterEdits(request) {
     this.done = this.done.then(() => (this.#isRejected ? undefined : request()));

@@ -34,26 +34,13 @@ def open_journal(item: PlaylistItem) -> Journal:
         added = [_keep_cells(entry, removed) for loss in losses for entry in _decode(loss.saved)]
         table.edit(video, removed, added)
 
-    def find_moved(missing: Mapping[str, str]) -> dict[str, str]:
-        """Return the rows with each key, and those that are its saved rows with another start."""
-        rows, remaining = read(), defaultdict(list)
-        for entry in table.list_entries(video):
-            if _key(entry) not in missing:
-                remaining[_meaning(entry)].append(entry)
-        return {
-            key: _encode(
-                _decode(rows.get(key, ""))
-                + [
-                    row
-                    for entry in _decode(text)
-                    for row in remaining[_meaning(entry)]
-                    if row.start < entry.end and entry.start < row.end
-                ]
-            )
-            for key, text in missing.items()
-        }
+    def is_label(text: str) -> bool:
+        """Leave out other files' rows, and pending detections, which a later search replaces."""
+        cells = (entry.cells for entry in _decode(text))
+        return not has_copies() and any(c.get(STATUS) or not c.get("probability") for c in cells)
 
     scope, digest = relative(video, table.path.parent), cache(video_digest)
+    has_copies = cache(lambda: table.has_copies(video))
     name = item.alias or video.as_posix()
     return Journal(
         table.path,
@@ -63,8 +50,29 @@ def open_journal(item: PlaylistItem) -> Journal:
         lambda _: digest(video),
         lambda _: name,
         _describe,
-        find_moved,
+        lambda missing: _find_moved(table.list_entries(video), missing),
+        is_label,
     )
+
+
+def _find_moved(entries: Sequence[Entry], missing: Mapping[str, str]) -> dict[str, str]:
+    """Return the rows with each key, and those that are its saved rows with another start."""
+    saved = {key: _decode(text) for key, text in missing.items()}
+    moved = {key: list[Entry]() for key in missing}
+    candidates = defaultdict[object, list[Entry]](list)
+    for row in entries:
+        if (key := _key(row)) not in missing:
+            candidates[_meaning(row)].append(row)
+            continue
+        moved[key].append(row)
+        if row.event not in (entry.event for entry in saved[key]):
+            candidates[_kind(row)].append(row)  # An older version may have another class or status.
+    for key, of_key in saved.items():
+        for entry in of_key:
+            for row in candidates[_meaning(entry)] + candidates[_kind(entry)]:
+                if row.start < entry.end and entry.start < row.end and row not in moved[key]:
+                    moved[key].append(row)
+    return {key: _encode(rows) for key, rows in moved.items()}
 
 
 def _key(entry: Entry) -> str:
@@ -82,6 +90,10 @@ def _decode(text: str) -> list[Entry]:
 
 def _meaning(entry: Entry) -> tuple[str, ...]:
     return entry.label, entry.subject, *(entry.cells.get(name, "") for name in EDITOR_COLUMNS)
+
+
+def _kind(entry: Entry) -> tuple[object, ...]:
+    return entry.label == NOTHING, entry.subject
 
 
 def _describe(text: str) -> str:

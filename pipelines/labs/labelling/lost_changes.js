@@ -21,21 +21,39 @@ function offerLost(losses) {
     label.append(box, value);
     list.append(label);
   }
+  document.getElementById("num_lost").value = losses.length;
   banner.hidden = !losses.length;
-  const resolve = (selector, should_restore) => {
-    const texts = [...list.querySelectorAll(selector)].map((box) => box.value);
-    return saved("lost", { texts, should_restore });
+}
+
+async function resolveLost(path, selector, should_restore = false) {
+  const texts = [...(selector ? document.querySelectorAll(selector) : [])].map((box) => box.value);
+  offerLost(await saved(path, { texts, should_restore }));
+  if (should_restore) location.reload();
+  else await offerUndo();
+}
+
+async function offerUndo() {
+  document.getElementById("accepted").hidden = !(await requestJson("accepted")).json;
+}
+
+for (const [id, ...decision] of [
+  ["restore", "lost", "#losses :checked", true],
+  ["discard", "lost", "#losses input"],
+  ["undo_accepted", "undo_accepted"],
+  ["close_accepted", "lost"],
+]) {
+  document.getElementById(id).onclick = ({ detail: numClicks }) => {
+    if (numClicks < 2) resolveLost(...decision);
   };
-  const [restore, discard] = banner.querySelectorAll("button");
-  restore.onclick = () => resolve(":checked", true).then(() => location.reload());
-  discard.onclick = () => resolve("input", false).then(offerLost);
 }
 
 async function pollLost() {
   const [lastSave, startMs] = [saves.last, performance.now()];
+  if (!document.hidden) await saves.onPoll?.();
   const { json } = document.hidden || saves.numPending ? {} : await requestJson("lost");
   if (json && lastSave === saves.last) offerLost(json);
   // A large table is checked less often, since saves wait for that.
   setTimeout(pollLost, LOST_POLL_MS + Math.min(30_000, 10 * (performance.now() - startMs)));
 }
 pollLost();
+offerUndo();

@@ -4,6 +4,7 @@ import logging
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import nullcontext
 from functools import partial
+from os.path import realpath
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +13,7 @@ import pandas as pd
 from pipelines.features.encoders.encoder import Encoder, usable
 from pipelines.io.errors import ConfigError, DatasetError, listed, option, warn_of_unused
 from pipelines.io.file_identity import file_key
-from pipelines.io.written_files import check_replaceable, write_files
+from pipelines.io.written_files import check_replaceable, origin_of, write_files
 from pipelines.labs.annotations.bouts import NO_CRITERION
 from pipelines.labs.annotations.observed_file import SIGNATURE, observed_path, read_intact_sidecar
 from pipelines.labs.annotations.timed_events import BACKGROUND, NOTHING
@@ -33,6 +34,7 @@ from pipelines.labs.events.event_exports import (
     check_free,
     event_files,
     event_paths,
+    is_same_search,
     origins_of,
 )
 from pipelines.labs.events.find_events import (
@@ -241,7 +243,19 @@ def _check_outputs(out: Path, paths: dict[str, Path], search: str) -> None:
     check_free(paths, search)
     check_replaceable(observed_path(out), SIGNATURE)
     read_intact_sidecar(out)  # Raises if the existing sidecar has a newer format.
-    check_budget_files(budget_beside(out))
+    check_budget_files(budget := budget_beside(out))
+    # ev.csv and ev.boris have one name for their budgets.
+    old, new = origin_of(budget) or {}, _budget_origin(out, paths, search)
+    other = out.with_name(old.get("events", out.name))
+    if other != out and other.exists() and not is_same_search(old, new):
+        raise ConfigError(
+            f"{budget} is the time budget of another search, {other}. Give another name than "
+            f"{out.stem} in {option('out')}"
+        )
+
+
+def _budget_origin(out: Path, videos: Iterable[str], search: str) -> dict[str, object]:
+    return {"events": out.name, "search": search, "videos": sorted(map(realpath, videos))}
 
 
 def _write(
@@ -271,5 +285,5 @@ def _write(
     # Check again, since the user may have edited an output file in the meantime.
     paths = {one.video: paths[one.video] for one in detections.recordings}
     _check_outputs(out, paths, search)
-    write_files(files, origins_of(paths, search))
+    write_files(files, {**origins_of(paths, search), table: _budget_origin(out, paths, search)})
     return [path for path in files if path != observed_path(out)]

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from pathlib import Path
+from typing import Any
 
 from pipelines.io.atomic import check_writable, sibling, write_bytes
 from pipelines.io.csv_rows import csv_bytes
@@ -54,6 +55,11 @@ def origins_of(paths: Mapping[str, Path], search: str) -> dict[Path, dict[str, S
     return {path: {"search": search, "videos": videos[path]} for path in videos}
 
 
+def is_same_search(old: Mapping[str, Any], new: Mapping[str, Any]) -> bool:
+    """Return whether a file's new origin has the model, settings and videos of the old one."""
+    return bool(old.get("search") == new["search"] and {*old["videos"]} <= {*new["videos"]})
+
+
 def check_free(paths: Mapping[str, Path], search: str) -> None:
     """Refuse to overwrite an event file, except unedited output of this model and settings."""
     for path, new in origins_of(paths, search).items():
@@ -61,7 +67,7 @@ def check_free(paths: Mapping[str, Path], search: str) -> None:
         if not path.exists():
             continue
         old = origin_of(path)
-        if old and old.get("search") == search and {*old["videos"]} <= {*new["videos"]}:
+        if old and is_same_search(old, new):
             continue
         content = "has the events of another search" if old else "may contain corrections"
         raise PipelineError(

@@ -266,7 +266,8 @@ def read_pairs(
     if not _measure_common_time(scored):
         problem = f"expected time that both {files} cover, found none"
         raise DatasetError("\n".join([problem, *notes, *skipped_notes(skipped)[:3]]))
-    _check_common_classes(pairs, has_left_out and not notes, files)
+    _check_common_classes(pairs, recordings, has_left_out and not notes, files)
+    _check_subjects(scored, files)
     compared = [observation for _, sides in recordings for observation in chain(*sides)]
     return ComparisonInput(pairs, skipped, assumptions, compared, notes, units)
 
@@ -282,7 +283,12 @@ def _ask_about_continuations(study: Study, skipped: Skipped) -> None:
             study.answers.ask(Question("unusable_videos", name, text, (SKIP,)))
 
 
-def _check_common_classes(pairs: Sequence[Pair], has_left_out: bool, files: str) -> None:
+def _check_common_classes(
+    pairs: Sequence[Pair],
+    recordings: Sequence[tuple[str, Sequence[Sequence[Observation]]]],
+    has_left_out: bool,
+    files: str,
+) -> None:
     first = {event.label for pair in pairs for event in pair.first}
     second = {event.label for pair in pairs for event in pair.second}
     advice = (
@@ -294,8 +300,33 @@ def _check_common_classes(pairs: Sequence[Pair], has_left_out: bool, files: str)
             f"expected events of a behaviour and subject that both {files} cover, found none. "
             f"{advice}"
         )
-    if first and second and first.isdisjoint(second):
-        log.warning(f"{files} have no class in common. {advice}")
+    # Observers with one ethogram may simply disagree.
+    first_classes, second_classes = (
+        {name for _, sides in recordings for part in sides[index] for name in part.behaviours}
+        for index in (0, 1)
+    )
+    if first and second and first.isdisjoint(second_classes) and second.isdisjoint(first_classes):
+        raise DatasetError(
+            f"expected a class in common in {files}, found {listed(sorted(first), 3)} against "
+            f"{listed(sorted(second), 3)}. {advice}"
+        )
+
+
+def _check_subjects(recordings: Sequence[_ScoredSides], files: str) -> None:
+    """Refuse a subject on each side that the other never names, such as `cock` and `cok`."""
+    coded, named = (set[str](), set[str]()), (set[str](), set[str]())
+    for _, sides, is_pooled in recordings:
+        for index, side in enumerate(sides):
+            coded[index].update(() if is_pooled else (event.subject for event in side.events))
+            for part in side.observations:
+                named[index].update(part.stated_subjects, part.scheme.subjects)
+    first, second = (sorted(coded[index] - named[1 - index] - {""}) for index in (0, 1))
+    if first and second:
+        raise DatasetError(
+            f"expected the same subjects in {files}, found {listed(first, 3)} only in the first, "
+            f"and {listed(second, 3)} only in the second. Correct the spelling. For an animal "
+            f"that was watched without any event, add a row with its name and the label {NOTHING}"
+        )
 
 
 def _check_are_two(first: StudyRecording, second: StudyRecording) -> None:

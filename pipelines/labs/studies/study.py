@@ -69,6 +69,7 @@ from pipelines.labs.studies.study_scope import (
     drop_originals,
     find_contradicted,
     find_namesakes,
+    find_recut,
     is_below,
     list_videos,
     read_outside,
@@ -233,7 +234,7 @@ def _assemble(
     for steps in STUDY_STEPS:
         readings = steps.choose_videos(readings, matcher.list_files_with_video, assumptions)
     matches = _match(matcher, files._replace(readings=readings), source, answers)
-    namesakes = {*find_namesakes(matches.paths, answers)}
+    namesakes = {*find_namesakes(matches.paths, answers), *find_recut(matches.paths, answers)}
     matches.paths = {key: path for key, path in matches.paths.items() if key not in namesakes}
     for file, reading in readings.items():
         if reading.without_rate and not source.frame_rate:

@@ -15,7 +15,11 @@ from pipelines.labs.annotations.assumptions import Assumption
 from pipelines.labs.annotations.event_files import FORMATS
 from pipelines.labs.annotations.intervals import ALWAYS
 from pipelines.labs.annotations.observation import Observation, Readings, companions
-from pipelines.labs.annotations.observed_file import digest_recording, read_digests
+from pipelines.labs.annotations.observed_file import (
+    digest_recording,
+    read_digests,
+    read_intact_sidecar,
+)
 from pipelines.labs.annotations.sheets import EventFile, ending_of
 from pipelines.labs.annotations.study_steps import Observations
 from pipelines.labs.annotations.timed_events import NOTHING, Event
@@ -29,12 +33,14 @@ from pipelines.labs.studies.annotation_files import (
 from pipelines.labs.studies.sources import FRAME_SECONDS, describe_coding
 from pipelines.labs.studies.study_file import STUDY_FILE, Question, StudyFile
 from pipelines.labs.studies.study_videos import Mention, RecordingIndex, VideoMatcher, locate
+from pipelines.labs.tracks.recording_times import recording_length
 from pipelines.labs.tracks.track_files import without_track_files
 from pipelines.video.video_files import find_video_files, plain_path
 from pipelines.video.video_names import are_in_sibling_folders
 
 NO_EVENTS, NOT_ANNOTATED = "no_events", "not_annotated"
 SKIP = "skip"
+CONVERSION_SECONDS = 0.5  # Converting a video may change its length by this much.
 ABOVE = "These files outside the study's folder name its videos. Are they part of the study?"
 
 
@@ -148,6 +154,26 @@ def find_namesakes(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterato
         question = Question("unusable_videos", answers.name(name), text, ("same_video", SKIP))
         if is_doubtful and answers.ask(question._replace(facts=(digest_recording(video),))) == SKIP:
             yield file, name
+
+
+def find_recut(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterator[Mention]:
+    """Yield the videos whose length changed after their search, unless the times still hold."""
+    text = (
+        "These videos have another length than when they were searched, which may shift all "
+        "events. Is each the same video from its start? If not, skip it, and search it again"
+    )
+    sidecars = cache(read_intact_sidecar)
+    for (file, name), video in paths.items():
+        searched = (sidecar := sidecars(file)) and sidecar.recordings.get(name)
+        if not (searched and searched.digest):
+            continue
+        if (digest := digest_recording(video)) == searched.digest:
+            continue
+        with suppress(*RECORDING_ERRORS):  # A damaged video has a question of its own.
+            is_recut = abs(recording_length(video)[0] - searched.seconds) > CONVERSION_SECONDS
+            question = Question("unusable_videos", answers.name(name), text, ("same_video", SKIP))
+            if is_recut and answers.ask(question._replace(facts=(digest,))) == SKIP:
+                yield file, name
 
 
 def ask_if_replaced(

@@ -76,14 +76,18 @@ def test_files_about_other_recordings_are_refused(tmp_path):
         read_pairs(*sources(first, table(tmp_path / "second.csv", "c.avi,2,4,wave,")))
 
 
-def test_a_subject_of_one_file_alone_is_named(tmp_path, caplog):
+def test_a_misspelt_subject_is_refused_but_not_one_without_events(tmp_path):
     first = table(tmp_path / "first.csv", "day.avi,1,3,wave,hen", "day.avi,1,3,wave,cock")
-    second = table(tmp_path / "second.csv", "day.avi,1,3,wave,hen", "day.avi,1,3,wave,cok")
+    rows = "day.avi,1,3,wave,hen", "day.avi,1,3,wave,cok"
     write_clip(tmp_path / "day.avi", "down", seconds=4)
 
-    read_pairs(*sources(first, second))
+    with pytest.raises(DatasetError, match="cock only in the first"):
+        read_pairs(*sources(first, table(tmp_path / "second.csv", *rows)))
+    second = table(tmp_path / "second.csv", *rows, "day.avi,,,nothing,cock")
 
-    assert "only one file has events of cock, cok" in caplog.text
+    pairs = read_pairs(*sources(first, second)).pairs
+
+    assert [(len(p.first), len(p.second)) for p in pairs if p.subject == "cock"] == [(1, 0)]
 
 
 @pytest.mark.parametrize("out", ["first.csv", "third.csv"])

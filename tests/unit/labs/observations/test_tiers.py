@@ -7,7 +7,7 @@ import pytest
 
 from pipelines.cli.main import build_parser, main
 from pipelines.cli.train import read_dataset_options, write_settings
-from pipelines.io.errors import ConfigError
+from pipelines.io.errors import ConfigError, DatasetError
 from pipelines.labs.datasets.csv_adapter import annotated_recordings
 from pipelines.labs.events.decoding import DetectedEvent
 from pipelines.labs.events.detections import Detections, Searched
@@ -91,8 +91,8 @@ def test_dependent_tiers_have_the_participant_of_their_ancestor():
 @pytest.mark.slow
 @pytest.mark.parametrize(("other", "kappa"), [(LATE, -1), ([], 0)])
 def test_observers_who_swap_hand_and_foot_disagree(other, kappa):
-    write_eaf("a.eaf", {"hand": EARLY, "foot": other}, DAY1)
-    write_eaf("b.eaf", {"hand": other, "foot": EARLY}, DAY1)
+    write_eaf("a.eaf", {"hand": EARLY, "foot": other, "head": LATE}, DAY1)
+    write_eaf("b.eaf", {"hand": other, "foot": EARLY, "head": LATE}, DAY1)
 
     assert kappas("a.eaf", "b.eaf")["hand moving"] == kappa
     assert kappas("a.eaf", "b.eaf", "--tiers", "hand")["moving"] == kappa
@@ -203,11 +203,11 @@ def test_observers_tiers_in_two_files_are_compared_in_all_classes():
     assert (scores["sit"], scores["lie"]) == (1, 0)
 
 
-def test_observers_tiers_that_are_named_in_full_get_advice(caplog):
+def test_observers_tiers_that_are_named_in_full_get_advice():
     write_eaf("a.eaf", dict.fromkeys(["hand_a", "foot_a", "hand_b", "foot_b"], EARLY), DAY1)
 
-    kappas("a.eaf", "--first-tiers", "hand_a", "foot_a", "--second-tiers", "hand_b", "foot_b")
-    assert "no class in common" in caplog.text
+    with pytest.raises(DatasetError, match="_anna"):
+        kappas("a.eaf", "--first-tiers", "hand_a", "foot_a", "--second-tiers", "hand_b", "foot_b")
 
 
 @pytest.mark.parametrize("links", [[("day1.avi", 4)], [("side.avi", 1), ("day1.avi", 4)]])

@@ -53,7 +53,7 @@ def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -
         "--new-clips",
         action="store_true",
         help="state that no clip comes from a network's pretraining videos, if those are "
-        "unavailable",
+        "unavailable or the clips too short to be found",
     )
     add_half(parser)
     add_machine_options(parser)

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from pipelines.io.curated_table import with_kept_videos
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.system import relative
 from pipelines.video.datasets.listing import nameable, nameable_files, one_per_id
@@ -34,6 +35,7 @@ def find_videos(paths: Sequence[Path], known_root: Path | None = None) -> Videos
 
     A single video below `known_root` gets the same id as if all of `known_root` were given.
     """
+    paths = [*map(Path, with_kept_videos(paths))]
     for path in paths:
         if not path.exists():
             raise ConfigError(f"{path}: expected a video or a folder of videos, found no such path")

@@ -16,6 +16,7 @@ from pipelines.cli.arguments import (
     positive,
     print_line,
 )
+from pipelines.cli.train import read_dataset_options
 from pipelines.io.errors import ConfigError, MachineError, as_command
 from pipelines.io.user_cache import ensure_cache, is_writable
 
@@ -61,21 +62,26 @@ def inspect_videos(
 
     Args:
         videos: Files or folders, or one table of `motion embed`.
-        out: The report, NAME.html. The table is written to NAME.csv, and the videos' features are
-            kept in NAME.parquet.
+        out: The report, NAME.html. The table is written to NAME.csv, whose edits stay, and the
+            videos' features are kept in NAME.parquet.
         by: "motion" or "appearance", to use that half of `builtin` for all but the copies.
         num_clusters: Defaults to the number with the best silhouette.
 
     Raises:
-        PipelineError: If an output exists, and is another kind of file or has been edited.
+        PipelineError: If an output exists, and is another kind of file.
     """
+    import pandas as pd
+
     from pipelines.features.encoders.builtin import Builtin
     from pipelines.features.encoders.library_threads import single_threaded
     from pipelines.features.inspection import report
     from pipelines.features.inspection.collection import Collection
-    from pipelines.features.inspection.findings import COLUMNS, inspect_collection
+    from pipelines.features.inspection.findings import COLUMNS, NEARLY_STILL, inspect_collection
+    from pipelines.io.curated_table import KEEP, SPLIT, common_folder
     from pipelines.labs.api.arguments import checked_paths, output_path
+    from pipelines.labs.datasets.curation import curate, read_earlier
     from pipelines.labs.inference.paths import video_paths
+    from pipelines.settings.datasets import CsvOptions
     from pipelines.video.video_paths import listed_paths
 
     if not (num_clusters is None or (isinstance(num_clusters, Integral) and num_clusters > 0)):
@@ -83,6 +89,7 @@ def inspect_videos(
     paths, page = checked_paths(videos), Path(out)
     output_path(page, [".html"])
     report.check_outputs(page)
+    read_earlier(table := page.with_suffix(".csv"))  # Called for its errors.
     if not is_writable(page.parent):
         raise MachineError(f"expected a writable folder for {page}; choose another")
     if not any(map(is_table, paths)):
@@ -95,9 +102,22 @@ def inspect_videos(
     else:
         raise ConfigError("expected videos or one table of features, found a table and more")
     with single_threaded:
-        findings = inspect_collection(collection, by, num_clusters)
-        report.write_outputs(page, findings, by, is_table(paths[0]))
-    return findings[[*COLUMNS]]
+        findings, relations = inspect_collection(collection, by, num_clusters)
+        is_usable = (findings["duplicate_of"] == "") & findings["remark"].isin(["", NEARLY_STILL])
+        usable = dict(zip(findings["path"], is_usable, strict=True))
+        is_folder = len(paths) == 1 and [*usable] != paths and Path(paths[0]).is_dir()
+        root = Path(paths[0]) if is_folder else common_folder(usable)
+        options = read_dataset_options(root) if root.is_dir() else CsvOptions(root=str(root))
+        earlier = read_earlier(table)  # The user may have edited it meanwhile.
+        rows, record = curate(table, earlier, usable, relations, options)
+        cells = pd.DataFrame([*rows.values()]).drop(columns=[*COLUMNS], errors="ignore").fillna("")
+        label = ["label"] if cells["label"].any() else []
+        columns = [*dict.fromkeys([*COLUMNS, KEEP, *label, "group", SPLIT, *earlier.table.columns])]
+        dataset = findings[[*COLUMNS]].join(cells)[columns]
+        findings = findings.assign(**cells[[KEEP, SPLIT]])
+        html = report.render(findings, by, is_table(paths[0]))
+    report.write_outputs(page, html, dataset, earlier.table.form, record)
+    return dataset
 
 
 @as_command()
@@ -107,4 +127,6 @@ def _inspect(args: argparse.Namespace) -> None:
 
     table = inspect_videos(args.paths, args.out, by=args.by, num_clusters=args.num_clusters)
     print_line(summarise(table))
-    print_line(f"Report: {args.out}; {args.out.with_suffix('.csv')} has a row for each video")
+    print_line(
+        f"Report: {args.out}; {args.out.with_suffix('.csv')} is the dataset, and may be edited"
+    )

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from pipelines.cli.arguments import add_tiers, print_line
 from pipelines.cli.train import check_folders, configured_folders, read_dataset_options
+from pipelines.io.curated_table import is_curated
 from pipelines.io.errors import ConfigError, DatasetError, as_command, listed, warn_of_unused
 from pipelines.io.system import command_line
 from pipelines.io.written_files import RECORDS
@@ -83,6 +84,12 @@ def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -
 @as_command()
 def _label(args: argparse.Namespace) -> None:
     moved_videos = video_paths(args.video_folders, "instead") if args.video_folders else []
+    given = args.into
+    if args.into and is_curated(args.into):
+        args.into, args.table = Path(read_dataset_options(args.into).root), args.into
+    if args.into is None and is_curated(args.labels):
+        dataset = read_dataset_options(args.labels)
+        args.labels, args.table, args.kind = Path(dataset.root), Path(dataset.annotations), "clips"
     if args.into is None:
         warn_of_unused("without --into", new=args.new)
         label_here(
@@ -118,7 +125,7 @@ def _label(args: argparse.Namespace) -> None:
         lines = add_labels(args.labels, args.into, args.table, may_look_alike=args.new)
     for line in lines:
         print_line(line)
-    print_line(f"To train a model on these labels: motion train {command_line([args.into])}")
+    print_line(f"To train a model on these labels: motion train {command_line([given])}")
 
 
 def label_here(

@@ -36,7 +36,10 @@ def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -
     parser = commands.add_parser("pretrain", help="pretrain a network on unlabelled videos")
     parser.set_defaults(command=_pretrain)
     parser.add_argument(
-        "folder", type=Path, metavar="VIDEOS", help="videos in any subfolder, or photos for mosi"
+        "folder",
+        type=Path,
+        metavar="VIDEOS",
+        help="videos in any subfolder, the table of `motion inspect`, or photos for mosi",
     )
     parser.add_argument("--method", choices=PAPER_METHODS, required=True, help="the paper's method")
     parser.add_argument(

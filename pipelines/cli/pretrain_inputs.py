@@ -7,6 +7,7 @@ from pipelines.cli.extract_inputs import Videos, find_videos, holds_working_fold
 from pipelines.cli.extract_settings import dataset_name
 from pipelines.cli.pretrain_settings import SettingsFile, new_file
 from pipelines.cli.train import format_root
+from pipelines.io.curated_table import is_curated
 from pipelines.io.errors import ConfigError
 from pipelines.settings.methods import PRETRAIN_SUFFIX
 from pipelines.video.datasets.listing import nameable_files, one_per_id
@@ -37,6 +38,8 @@ def find_inputs(folder: Path, method: str) -> Inputs:
     as a camera's `IMG_0001.jpg`, count as photos for MoSI. If the folder has videos but more
     photos, MoSI requires the user to set `photos`.
     """
+    if is_curated(folder):  # Its settings name the table, and so follow its edits.
+        return Inputs(Videos(folder, {}), are_photos=False, are_numbered_images=False)
     try:
         videos = find_videos([folder])
     except ConfigError:

@@ -58,7 +58,7 @@ def print_score(file: SettingsFile, method: str) -> None:
         f"({interval})"
     )
     model = f"{file.pool}_{method}_classifier"
-    clips = file.settings.datasets[target["dataset"]]["root"]
+    clips = (file.settings.datasets | file.values["datasets"])[target["dataset"]]["root"]
     print_line("To classify clips with the fine-tuned network of the first seed:")
     print_line(f"  {command_line(['motion', 'export', runs['model'].iloc[0], '-o', model])}")
     print_line(f"  motion predict {model} NEW_CLIPS")

@@ -267,7 +267,7 @@ def _with_leaderboard(file: SettingsFile, method: str) -> SettingsFile:
 def _with_labels(file: SettingsFile, folder: Path) -> SettingsFile:
     name, dataset = file.name, f"{file.name}_labelled"
     saved_root = Path(file.values["datasets"].get(dataset, {}).get("root", "")).expanduser()
-    if file.is_scored and saved_root.is_dir() and saved_root.samefile(folder):
+    if file.is_scored and saved_root.exists() and saved_root.samefile(folder):
         return file
     # Reuse the dataset options that `motion train` has saved for this folder, such as `recording`.
     root, _, options = configured_folders(folder)

@@ -13,17 +13,20 @@ import msgspec
 from pipelines.features.embedding.probe import ProbeClips
 from pipelines.io.errors import DatasetError, UnreadableVideoError
 from pipelines.labs.datasets import csv_adapter
-from pipelines.labs.datasets.clip_labels import read_clip_labels
+from pipelines.labs.datasets.clip_labels import clips_and_remarks
 from pipelines.labs.datasets.random_splits import update_annotations
+from pipelines.labs.datasets.scene_groups import scene_of
+from pipelines.labs.datasets.table_draft import SAVED
 from pipelines.runner.datasets import catalog
 from pipelines.settings.datasets import CsvOptions
-from pipelines.video.datasets.held_out_videos import shown_clips
+from pipelines.video.datasets.held_out_videos import possible_groups, shown_clips
 from pipelines.video.datasets.listing import Listing
 from pipelines.video.datasets.manifest import LABELLED_ROLES, ProbedVideo, Video
 from pipelines.video.datasets.pretraining_videos import PretrainingVideo
 from pipelines.video.footage_search import Videos
 from pipelines.video.probe_videos import part_of, probe_file
 from pipelines.video.probed_files import ProbedFile
+from pipelines.video.shared_footage import DURATION_TOLERANCE_SECONDS, MIN_CLIP_SECONDS
 from pipelines.video.thumbnails import SEARCHED_FPS, Thumbnails, cached_thumbnails
 
 DATASET = "evaluated"  # Dataset name in video ids and cache paths.
@@ -42,9 +45,12 @@ def list_probe_clips(
         if csv_adapter.annotated_recordings(options):
             options = msgspec.structs.replace(options, events_as_clips=True)
         else:
-            read_clip_labels(options)  # Called for its errors and warnings.
+            for warning in (warnings := clips_and_remarks(options)[1]):
+                log.warning("%s", warning)
             table = Path(folder, "annotations.csv")
-            update_annotations(DATASET, msgspec.to_builtins(options), copy=table)
+            remarks = update_annotations(DATASET, msgspec.to_builtins(options), copy=table)
+            if news := [r for r in remarks if r not in warnings and not r.startswith(SAVED)]:
+                log.info("%s", "\n  ".join([f"{root} (nothing is written):", *news]))
             if table.exists():
                 options = msgspec.structs.replace(options, annotations=str(table))
         stanza = msgspec.to_builtins(options)
@@ -66,6 +72,30 @@ def unsearchable_files(videos: Sequence[PretrainingVideo]) -> set[Path]:
     """Return the pretraining files that won't be decoded: missing ones, or all if too many."""
     are_too_many = len(videos) > MAX_SEARCHED_VIDEOS
     return {Path(v.root, v.path) for v in videos if are_too_many or not v.is_available()}
+
+
+def unchecked_clips(
+    dataset: ProbeClips, videos: Sequence[PretrainingVideo], recording: str
+) -> list[str]:
+    """Return the test clips that are too short to be found in the pretraining `videos`.
+
+    A named group settles it if the groups name pretraining videos, or if it has a longer clip. A
+    pretraining video that is one of the clips has its own group.
+    """
+    checksums = {clip.checksum for clip in dataset.clips}
+    others = [video for video in videos if video.checksum not in checksums]
+    longest = max((video.duration_seconds for video in others), default=0)
+    named = [clip for clip in dataset.clips if clip.group and not scene_of(clip.group)]
+    settled = {clip.group for clip in named}
+    if all(settled.isdisjoint(possible_groups(video, recording)) for video in videos):
+        settled = {clip.group for clip in named if clip.duration_seconds >= MIN_CLIP_SECONDS}
+    tested = dataset.tested_ids().difference(dataset.seen)
+    return [
+        clip.path
+        for clip in dataset.clips
+        if clip.video_id in tested and clip.group not in settled
+        if clip.duration_seconds < min(MIN_CLIP_SECONDS, longest - DURATION_TOLERANCE_SECONDS)
+    ]
 
 
 def _probe(root: Path, videos: Sequence[Video]) -> tuple[list[ProbedVideo], dict[str, str]]:

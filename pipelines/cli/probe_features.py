@@ -7,7 +7,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from pipelines.cli.probe_clips import MAX_SEARCHED_VIDEOS, list_probe_clips, unsearchable_files
+from pipelines.cli.probe_clips import (
+    MAX_SEARCHED_VIDEOS,
+    list_probe_clips,
+    unchecked_clips,
+    unsearchable_files,
+)
 from pipelines.features.embedding.clip_vectors import read_clip_vectors
 from pipelines.features.embedding.probe import (
     ProbeClips,
@@ -32,6 +37,7 @@ from pipelines.settings.datasets import CsvOptions
 from pipelines.video.datasets.pretraining_videos import PretrainingVideo, find_pretraining_videos
 from pipelines.video.decoding import VideoReader
 from pipelines.video.segments import MARKER
+from pipelines.video.shared_footage import MIN_CLIP_SECONDS
 
 log = logging.getLogger(__name__)
 
@@ -115,6 +121,14 @@ def _list_clips(
             "share their footage, group or subject with its videos, or the name of a group. Give "
             "clips of other recordings, or run `motion pretrain` with --labelled "
             f"{options.root}, which leaves a test set out of the pretraining"
+        )
+    is_vouched_for = only_split or new_clips
+    if not is_vouched_for and (short := unchecked_clips(dataset, videos or (), options.recording)):
+        raise DatasetError(
+            f"expected to search the pretraining videos of {name} for the clips, but {len(short)} "
+            f"are under {MIN_CLIP_SECONDS} s, too short to be found: {listed(short, 3)}. Name each "
+            "clip's group like its recording's file; or, if no clip comes from those videos, say "
+            f"so with {option('new_clips')}"
         )
     return dataset, videos is not None
 

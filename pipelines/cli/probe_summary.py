@@ -13,11 +13,15 @@ if TYPE_CHECKING:
 def summarise_probe(evaluation: ProbeEvaluation) -> Iterator[str]:
     import pandas as pd
 
+    from pipelines.labs.datasets.scene_groups import scene_of
+
     scores, predictions = 100 * evaluation.scores, evaluation.predictions
     clips = predictions.drop(columns=["features", "split", "predicted"]).drop_duplicates()
     num_groups = clips["group"].where(clips["group"] != "", clips["video"]).nunique()
     splits = ", ".join(predictions["split"].unique())
     tested = f"{plural(len(clips), 'test clip')} of {plural(num_groups, 'group')}"
+    if num_inferred := sum(1 for group in clips["group"].unique() if scene_of(group)):
+        tested += f", {num_inferred} of them inferred from appearance"
     yield f"Linear probe on {tested} ({splits}):"
     rows = [("features", "top-1 in % (95 % interval)", f"gain of {scores.index[0]} in points")]
     for name, accuracy, low, high, *gain in scores.itertuples():
@@ -27,6 +31,8 @@ def summarise_probe(evaluation: ProbeEvaluation) -> Iterator[str]:
     for row in rows:
         cells = row if len(scores) > 1 else row[:2]
         yield "  " + "  ".join(map(str.ljust, cells, widths, strict=False)).rstrip()
+    if evaluation.untested_classes:
+        yield f"Classes that are never tested: {', '.join(evaluation.untested_classes)}"
     if evaluation.skipped:
         yield f"Unreadable, and left out: {len(evaluation.skipped)}"
     if evaluation.num_pretrained_on:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from pipelines.cli.arguments import add_independent, add_machine_options, add_tiers
 from pipelines.cli.settings_file import SettingsFile
+from pipelines.io.curated_table import is_curated, with_table_as_root
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError
 from pipelines.io.provenance import project_folder
 from pipelines.io.system import is_reserved
@@ -47,7 +48,8 @@ def add_command(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -
         "clips",
         type=Path,
         metavar="CLIPS",
-        help="folder with one subfolder of clips per class, or with annotated recordings",
+        help="folder with one subfolder of clips per class, or with annotated recordings; or the "
+        "table of `motion inspect`",
     )
     parser.add_argument(
         "--unlabelled",
@@ -171,7 +173,8 @@ def _convert_options(dataset: Section, root: Path) -> CsvOptions:
     from pipelines.settings.datasets import CsvOptions
 
     settings = {key: dataset[key] for key in dataset.keys() & {*CsvOptions.__struct_fields__}}
-    return converted(settings | {"root": str(root)}, CsvOptions, f"the dataset of {root}")
+    settings = with_table_as_root(settings | {"root": str(root)})
+    return converted(settings, CsvOptions, f"the dataset of {root}")
 
 
 def configured_folders(folder: Path) -> tuple[Path, Path | None, Section]:
@@ -226,7 +229,7 @@ def write_settings(
     from pipelines.runner.offline import check_encoder, check_student
 
     ensure_cache("snakemake", Path())  # Look for weights in the cache that the run will use.
-    name = plain_name(name or clips.resolve().name)
+    name = plain_name(name or (clips.stem if clips.is_file() else clips.resolve().name))
     built_in = yaml.safe_load((project_folder() / "workflow/datasets.yaml").read_bytes())
     # Windows reserves names such as "con". Avoid them, unless the project already exists.
     is_device = is_reserved(name) and not Path(f"{name}.yaml").is_file()
@@ -280,12 +283,10 @@ def _check_options(
 ) -> None:
     """Refuse the options that don't suit a folder, before they are saved in its settings."""
     from pipelines.labs.datasets.csv_adapter import annotated_recordings
-    from pipelines.labs.studies.annotation_files import USUAL_TABLE
-    from pipelines.settings.datasets import CsvOptions
     from pipelines.video.tracker_names import is_track_file
 
-    root, table = str(Path(dataset["root"]).expanduser()), dataset.get("annotations", USUAL_TABLE)
-    recordings = annotated_recordings(CsvOptions(root=root, annotations=table, tiers=tuple(tiers)))
+    root = Path(dataset["root"]).expanduser()
+    recordings = annotated_recordings(_convert_options(dataset, root))
     if tiers and not recordings:
         raise ConfigError(f"{root}: --tiers expects annotations of ELAN, found none; omit it")
     if recordings and (unlabelled or student):
@@ -324,9 +325,8 @@ def _ask_about_study(dataset: Section, target: Section) -> None:
     from pipelines.labs.datasets.table_draft import units_of
     from pipelines.labs.observations.dataset_columns import ask_for_dataset_units, group_by_units
 
-    root = Path(dataset["root"]).expanduser()
-    options = _convert_options(dataset, root)
-    path = table_path(root, options)
+    options = _convert_options(dataset, Path(dataset["root"]).expanduser())
+    path = table_path(root := Path(options.root), options)
     with suppress(DatasetError):  # The workflow reports these.
         if (study := annotated(options)).recordings:
             if target.get("folds"):
@@ -340,7 +340,7 @@ def _ask_about_study(dataset: Section, target: Section) -> None:
 
 def check_folders(*folders: Path | None) -> None:
     for folder in filter(None, folders):
-        if not folder.is_dir() or not any(folder.iterdir()):
+        if not (is_curated(folder) or (folder.is_dir() and any(folder.iterdir()))):
             actual = "no such path"
             if folder.exists():
                 actual = "an empty folder" if folder.is_dir() else "a file"
@@ -368,7 +368,7 @@ def _read_settings(path: Path, name: str, clips: Path) -> Section:
             f"{path} exists and is not for these clips; choose another name with --name"
         ) from error
     root = Path(written_root).expanduser()
-    if root.is_dir() and root.samefile(clips):
+    if root.exists() and root.samefile(clips):
         return written
     if written != _initial_settings(name, written_root) or Path(f"results/{name}.html").exists():
         raise ConfigError(

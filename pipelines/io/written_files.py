@@ -63,11 +63,11 @@ def remove_file(path: Path) -> None:
     _record_path(path).unlink(missing_ok=True)
 
 
-def origin_of(path: Path) -> dict[str, Any] | None:
+def origin_of(path: Path, may_be_edited: bool = False) -> dict[str, Any] | None:
     """Return the origin that `write_files` stored for a file, if the file is unedited, or None."""
     with suppress(FileNotFoundError, IsADirectoryError, ValueError, KeyError, TypeError):
         record = json.loads(_record_path(path).read_bytes())
-        if record["sha256"] == file_digest(path):
+        if may_be_edited or record["sha256"] == file_digest(path):
             return dict(record["origin"])
     return None
 

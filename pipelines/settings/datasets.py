@@ -74,7 +74,8 @@ class ActionDemoConfig(Config):
 class DatasetOptions(Config, kw_only=True):
     """Options common to all datasets."""
 
-    # The dataset's folder: absolute, relative to the working directory, or starting with ~.
+    # The dataset's folder: absolute, relative to the working directory, or starting with ~. For
+    # your own videos, it may be the table of `motion inspect`.
     root: Annotated[str, Meta(min_length=1)]
     # Number of extraction jobs; null derives it from the number and length of the videos. Videos
     # are assigned to shards by a hash of their id, so adding videos affects only their shards.

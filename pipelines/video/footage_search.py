@@ -8,10 +8,12 @@
 4. An animal that stays in one place of an empty arena can't be told from an overlay. That counts
    as a copy, unless the other clips show that the arena is empty. If no other clip resembles
    the clip, the same motion of a whole, unmirrored video suffices.
+5. Videos with bars are searched again without them. The first search is needed too, since a clip
+   may have bars that last for only a part of its recording.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from functools import cache, partial
 from itertools import takewhile
@@ -38,6 +40,7 @@ from pipelines.video.frame_comparison import (
     compare_frames,
     read_frames,
 )
+from pipelines.video.picture import Region
 from pipelines.video.probed_files import ProbedFile
 from pipelines.video.segments import frames_of
 from pipelines.video.shared_footage import (
@@ -53,6 +56,7 @@ from pipelines.video.thumbnails import (
     SEARCHED_FPS,
     Floats,
     Thumbnails,
+    cached_region,
     cached_thumbnails,
     joined,
     mirrored,
@@ -77,11 +81,23 @@ class Videos(NamedTuple):
     files: Sequence[ProbedFile]
     read: ReadThumbnails | None = None  # For thumbnails that exist already, as a rule's output.
     is_cached: bool = True  # Whether decoded thumbnails are cached in scratch/.
+    regions: Mapping[str, Region] = {}  # The part of the frames that is compared, by path.
+    is_dense: bool = False  # Thumbnails at `CLIP_FPS` exist, so thin those instead of decoding.
 
     def thumbnails(self, file: ProbedFile, fps: float = CLIP_FPS) -> Thumbnails | None:
-        if self.read:
+        region = self.regions.get(file.path)
+        if self.is_dense and fps < CLIP_FPS:
+            return (dense := self.thumbnails(file)) and dense.thinned(fps)
+        if self.read and region is None:
             return self.read(file)
-        return cached_thumbnails(self.root, file, fps, self.is_cached)
+        return cached_thumbnails(self.root, file, fps, self.is_cached, region)
+
+    def without_bars(self, files: Sequence[ProbedFile]) -> Videos:
+        """Return these of the videos, each cropped to the region between its bars."""
+        by_path = {file.path: file for file in files}
+        detect = partial(cached_region, self.root, is_cached=self.is_cached)
+        regions = zip(by_path, in_order(detect, by_path.values(), num_processors()), strict=True)
+        return self._replace(files=files, regions={p: r for p, r in regions if r is not None})
 
 
 def find_footage(
@@ -99,20 +115,37 @@ def find_footage(
         by_checksum[clip.checksum].add(clip.video_id)
     for video in videos.files:
         shown[video.video_id] |= by_checksum[video.checksum]
-    if videos.files and (readable := read_clips(clips)):
-        footage = [_Footage(clips.root, *pair) for pair in readable]
-        search = _Search(footage, only_copies, motion_suffices and not only_copies)
-        for run in _consecutive(videos):
-            for video_id, clip_id in search.find(videos.root, run):
-                shown[video_id].add(clip_id)
+
+    def search(videos: Videos, clips: Videos) -> tuple[list[ProbedFile], list[ProbedFile]]:
+        """Add to `shown`, and return the readable videos and clips."""
+        footage, searched = _read_clips(clips) if videos.files else [], []
+        if footage:
+            index = _Search(footage, only_copies, motion_suffices and not only_copies)
+            for run in _consecutive(videos):
+                searched += [file for file, _ in run]
+                for video_id, clip_id in index.find(videos, run):
+                    shown[video_id].add(clip_id)
+        return searched, [clip.file for clip in footage]
+
+    searched, readable = search(videos, clips)
+    cropped, cropped_clips = videos.without_bars(searched), clips.without_bars(readable)
+    barred = [file for file in searched if file.path in cropped.regions]
+    search(cropped._replace(files=searched if cropped_clips.regions else barred), cropped_clips)
+    if cropped_clips.regions:  # Bars may have been added around a picture that has its own.
+        search(cropped._replace(files=barred), clips)
+        search(videos._replace(files=barred), cropped_clips)
     return {video_id: clip_ids for video_id, clip_ids in shown.items() if clip_ids}
 
 
-def read_clips(clips: Videos) -> list[tuple[ProbedFile, Thumbnails]]:
-    """Return the readable clips with their thumbnails."""
+def _read_clips(clips: Videos) -> list[_Footage]:
+    """Return the readable clips."""
     decoded = in_order(clips.thumbnails, clips.files, num_processors())
     pairs = zip(reported(clips.files, "Reading clips to find their copies"), decoded, strict=True)
-    return [(file, thumbnails) for file, thumbnails in pairs if thumbnails]
+    return [
+        _Footage(clips.root, file, thumbnails, clips.regions.get(file.path))
+        for file, thumbnails in pairs
+        if thumbnails
+    ]
 
 
 def _consecutive(videos: Videos) -> Iterator[list[tuple[ProbedFile, Thumbnails]]]:
@@ -138,14 +171,20 @@ class _Footage(NamedTuple):
     root: Path
     file: ProbedFile
     thumbnails: Thumbnails
+    region: Region | None
     is_mirrored: bool = False
+
+    @property
+    def size(self) -> Floats:
+        shares = np.ones(2) if self.region is None else np.diff(self.region)[:, 0]
+        return shares * (self.file.height, self.file.width)
 
     def frames(self, start: float, end: float, size: tuple[int, int]) -> Frames:
         path, first = self.root / self.file.path, frames_of(self.file.video_id).start
         with reading_planned(path, self.file.size_bytes, self.file.checksum):
             origin = read_index(path).seconds_of(first) if first else 0.0
             end = min(end, self.thumbnails.duration)
-            seconds, pixels = read_frames(path, origin + start, origin + end, size)
+            seconds, pixels = read_frames(path, origin + start, origin + end, size, self.region)
         return Frames(seconds - origin, pixels[..., ::-1] if self.is_mirrored else pixels)
 
     def encoding(self) -> tuple[object, ...]:
@@ -163,7 +202,7 @@ class _Search:
         self._mean_frame = cache(lambda index: _mean_frame(clips[index], 0, np.inf))
 
     def find(
-        self, root: Path, run: Sequence[tuple[ProbedFile, Thumbnails]]
+        self, videos: Videos, run: Sequence[tuple[ProbedFile, Thumbnails]]
     ) -> Iterator[tuple[str, str]]:
         """Yield the ids of each segment of a recording and of a clip that it shows."""
         files, segments = zip(*run, strict=True)
@@ -173,8 +212,11 @@ class _Search:
         if self._only_copies:
             self._copies.add(video_id := files[0].video_id)
             is_as_long &= ~np.isin(self._ids, [*self._copies.subset(video_id)])
+        footage = _Footage(videos.root, files[0], thumbnails, videos.regions.get(files[0].path))
         for is_mirrored, pixels in (False, thumbnails.pixels), (True, mirrored(thumbnails.pixels)):
-            video = _Footage(root, files[0], thumbnails._replace(pixels=pixels), is_mirrored)
+            video = footage._replace(
+                thumbnails=thumbnails._replace(pixels=pixels), is_mirrored=is_mirrored
+            )
             starts = defaultdict[Match, list[float]](list)  # of the alignments that were compared
             break_tie = partial(self._break_tie, video)
             for match in self._index.propose(video.thumbnails, is_as_long, break_tie):
@@ -269,7 +311,7 @@ def _overlap(video: _Footage, clip: _Footage, match: Match, reach: float) -> tup
 
 
 def _comparison(video: _Footage, clip: _Footage, match: Match) -> Comparison:
-    ids = [(part.file.checksum, frames_of(part.file.video_id)) for part in (video, clip)]
+    ids = [(f.file.checksum, frames_of(f.file.video_id), f.region is None) for f in (video, clip)]
     key = *ids, video.is_mirrored, match._replace(clip_index=0, num_ties=1)
     if key not in _comparisons:
         _comparisons[key] = _compare(video, clip, match)
@@ -277,8 +319,7 @@ def _comparison(video: _Footage, clip: _Footage, match: Match) -> Comparison:
 
 
 def _compare(video: _Footage, clip: _Footage, match: Match) -> Comparison:
-    video_size, clip_size = (np.array([f.height, f.width]) for f in (video.file, clip.file))
-    size = np.minimum(DETAIL_PX, np.minimum(video_size, clip_size / match.zoom)).astype(int)
+    size = np.minimum(DETAIL_PX, np.minimum(video.size, clip.size / match.zoom)).astype(int)
     margins = np.rint(size * (np.array(match.zoom) - 1) / 2).astype(int)
     start, end = _overlap(video, clip, match, COMPARED_SECONDS / 2)
     ours = video.frames(start, end, (*size.tolist(),))
@@ -286,7 +327,7 @@ def _compare(video: _Footage, clip: _Footage, match: Match) -> Comparison:
     theirs = clip.frames(clip_start, clip_end, (*(size + 2 * margins).tolist(),))
     theirs = Frames(theirs.seconds / match.speed + match.start, _cropped(theirs.pixels, margins))
     ours = Frames(ours.seconds, _cropped(ours.pixels, -margins))
-    return compare_frames(ours, theirs, may_be_cropped=(video_size != clip_size).any())
+    return compare_frames(ours, theirs, may_be_cropped=(video.size != clip.size).any())
 
 
 def _cropped(pixels: GrayArray, margins: IntArray) -> GrayArray:

@@ -19,6 +19,7 @@ from numpy.typing import NDArray
 from pipelines.io.arrays import GrayArray
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.video.decoding import VideoReader
+from pipelines.video.picture import Region
 from pipelines.video.shared_footage import nearest_frames
 from pipelines.video.thumbnails import Floats
 
@@ -61,11 +62,13 @@ class Frames(NamedTuple):
     pixels: GrayArray  # (T, H, W)
 
 
-def read_frames(path: Path, start: float, end: float, size: tuple[int, int]) -> Frames:
+def read_frames(
+    path: Path, start: float, end: float, size: tuple[int, int], region: Region | None
+) -> Frames:
     """Decode the frames between two times of a file; a single black one if it is damaged there."""
     seconds, pixels = list[float](), list[GrayArray]()
     with suppress(UnreadableVideoError), VideoReader(path, size) as reader:
-        reader.start_at(max(0, start))
+        reader.crop(region).start_at(max(0, start))
         for time, frame in reader.deferred():
             if seconds and time > end:
                 break

@@ -11,6 +11,7 @@ from pipelines.io.errors import UnreadableVideoError, reading_planned
 from pipelines.settings.clips import FramesConfig
 from pipelines.settings.values import Size
 from pipelines.video.decoding import DeferredFrame, FrameArray, TimedFrame, VideoReader
+from pipelines.video.picture import Region
 from pipelines.video.probed_files import ProbedFile
 from pipelines.video.segments import MARKER, frames_of
 
@@ -71,25 +72,29 @@ def open_probed(
     max_frames: int | None = None,
     max_height_px: int | None = None,
     min_frames: int = 2,
+    region: Region | None = None,
 ) -> Iterator[VideoReader | SegmentReader]:
     """Open a segment or a whole video; see `VideoReader` for the arguments."""
     with reading_planned(path := root / video.path, video.size_bytes, video.checksum):
         if MARKER in video.video_id:
-            recording = _recording_at(video, (path, size, target_fps, None, max_height_px))
+            recording = _recording_at(video, (path, size, target_fps, None, max_height_px), region)
             yield SegmentReader(recording, frames_of(video.video_id), max_frames)
             return
         with VideoReader(path, size, target_fps, max_frames, max_height_px, min_frames) as reader:
-            yield reader
+            yield reader.crop(region)
 
 
-def _recording_at(video: ProbedFile, options: tuple[Any, ...]) -> _OpenRecording:
+def _recording_at(
+    video: ProbedFile, arguments: tuple[Any, ...], region: Region | None
+) -> _OpenRecording:
+    options = *arguments, str(region)
     opened: list[_OpenRecording] = vars(_thread).setdefault("recordings", [])
     start = frames_of(video.video_id).start
     if usable := [one for one in opened if one.options == options and one.position <= start]:
         return max(usable, key=lambda one: one.position)
     while opened and (opened[0].options != options or len(opened) == MAX_OPEN):
         opened.pop(0).close()
-    opened.append(_OpenRecording(VideoReader(*options), options))
+    opened.append(_OpenRecording(VideoReader(*arguments).crop(region), options))
     return opened[-1]
 
 

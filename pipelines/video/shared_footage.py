@@ -41,6 +41,7 @@ BLOCK_SIZE = 256  # rows of the similarity matrix in memory
 NUM_CANDIDATES, TIE_MARGIN = 3, 0.1
 
 MAX_SPEED = 3.0
+MAX_COPY_STRETCH = 0.1  # Stretched further, another take of an action can pass for a copy.
 # Vertical and horizontal zooms between the aspect ratios 1:1, 4:3 and 16:9; below 1 is padding.
 _FACTORS = (9 / 16, 3 / 4, 4 / 3, 16 / 9)
 ZOOMS = ((1.0, 1.0), *((1.0, zoom) for zoom in _FACTORS), *((zoom, 1.0) for zoom in _FACTORS))
@@ -51,6 +52,7 @@ SHIFTS = np.linspace(-MAX_SHIFT_SECONDS, MAX_SHIFT_SECONDS, 7)
 # Durations this close may mean the same playback speed, since subsampling makes them inexact.
 DURATION_TOLERANCE_SECONDS = 3 * MAX_SHIFT_SECONDS
 MIN_BACKGROUND_CORRELATION = 0.98
+MAX_OVERLAY_PIXELS, MIN_OVERLAY_ERROR = 16, 4.0  # of a thumbnail, and in grey levels
 # Minimum correlation of two videos' changes over time. It is lower for changes below
 # `FAINT_CHANGE`, where noise dominates. A mere repetition of an action can reach 0.9.
 MIN_CORRELATION, MIN_FAINT_CORRELATION, FAINT_CHANGE = 0.9, 0.8, 2.5
@@ -113,6 +115,8 @@ class ClipIndex:
             clip = clip._replace(pixels=clip.pixels.astype(np.float32) @ _resampling(SIDE_PX, zoom))
             may_be_unchanged = abs(clip.duration - video.duration) < DURATION_TOLERANCE_SECONDS
             for speed in (1.0, speeds[index]) if may_be_unchanged else (speeds[index],):
+                if self._only_copies and abs(speed - 1) > MAX_COPY_STRETCH:
+                    continue
                 if (start := _verify(video.pixels, speed * video.seconds, clip, least)) is not None:
                     yield Match(index, start / speed, video.duration / 2, True, speed, zoom)
 
@@ -155,9 +159,7 @@ class _WindowIndex:
         starts = [_window_starts(clip, seconds, seconds / CLIP_STRIDES) for clip in clips.values()]
         self._starts = np.concatenate(starts)
         self._owners = np.repeat([*clips], [*map(len, starts)])
-        self._windows = np.vstack(
-            [*map(_describe_windows, clips.values(), starts, repeat(seconds))]
-        )
+        self._windows = np.vstack([*map(describe_windows, clips.values(), starts, repeat(seconds))])
         is_sampled = np.concatenate([np.arange(len(one)) % SCENE_STEP == 0 for one in starts])
         self._scenes = self._windows[is_sampled, : COARSE_PX**2]
         self._scene_owners = self._owners[is_sampled]
@@ -167,7 +169,7 @@ class _WindowIndex:
         starts = _window_starts(video, self._seconds, self._stride)
         for first in range(0, len(starts), BLOCK_SIZE):
             block = starts[first : first + BLOCK_SIZE]
-            windows = _describe_windows(video, block, self._seconds)
+            windows = describe_windows(video, block, self._seconds)
             rows = self._rows_in_scenes_of(windows)
             # If most rows are candidates, compare with all: selecting would copy a large array.
             selection = slice(None) if len(rows) > len(self._windows) / 2 else rows
@@ -210,7 +212,7 @@ def _window_starts(video: Thumbnails, seconds: float, stride: float) -> Floats:
     return np.arange(0, video.duration - seconds + 1e-3, stride)
 
 
-def _describe_windows(video: Thumbnails, starts: Floats, seconds: float) -> Floats:
+def describe_windows(video: Thumbnails, starts: Floats, seconds: float) -> Floats:
     first, stop = np.searchsorted(video.seconds, (starts[0], starts[-1] + seconds))
     frames = slice(max(0, first - 1), stop + 1)
     coarse = video.pixels[frames].astype(np.float32) @ _resampling(COARSE_PX, ZOOMS[0])
@@ -275,7 +277,16 @@ def nearest_frames(frame_seconds: Floats, seconds: Floats) -> IntArray:
 
 
 def _have_same_background(ours: Floats, theirs: Floats) -> bool:
-    return bool(_unit(ours.mean(axis=0)) @ _unit(theirs.mean(axis=0)) >= MIN_BACKGROUND_CORRELATION)
+    visible = outside_overlay(ours, theirs)
+    first, second = (_unit(_centred(frames.mean(axis=0)[visible])) for frames in (ours, theirs))
+    return bool(first @ second >= MIN_BACKGROUND_CORRELATION)
+
+
+def outside_overlay(ours: Floats, theirs: Floats) -> NDArray[np.bool]:
+    """Mask the few pixels that differ throughout two aligned videos, as they do under a logo."""
+    errors = (ours - theirs).mean(axis=0)
+    errors = abs(errors - np.median(errors))
+    return errors <= max(MIN_OVERLAY_ERROR, np.sort(errors)[-MAX_OVERLAY_PIXELS - 1])
 
 
 def is_still(video: Thumbnails) -> bool:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.atomic import decoded
+from pipelines.io.curated_table import with_kept_videos
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.system import IS_WINDOWS, slashed
 from pipelines.video.frame_folders import frames_in
@@ -86,7 +87,7 @@ def list_videos(
     """
     videos: list[str] = []
     remarks = []
-    paths = existing_paths(paths)
+    paths = existing_paths(with_kept_videos(paths))
     # Count the file stems, to recognise a tracker's overlay video beside its original.
     stems = Counter(Path(path).stem.lower() for path in paths)
     for path in paths:

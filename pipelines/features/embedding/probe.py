@@ -54,6 +54,7 @@ class ProbeEvaluation:
         num_pretrained_on: Number of test clips that are in no score, as they share their origin
             with a pretraining video; None if the model does not record those videos.
         skipped: The reason for each unreadable clip, by its path. These are in no score.
+        untested_classes: The classes without a test clip, of which the scores say nothing.
     """
 
     accuracy: float
@@ -62,6 +63,7 @@ class ProbeEvaluation:
     predictions: pd.DataFrame = field(repr=False)
     num_pretrained_on: int | None
     skipped: Mapping[str, str]
+    untested_classes: Sequence[str] = ()
 
 
 class ProbeClips(NamedTuple):
@@ -104,7 +106,7 @@ def probe_embeddings(
     """Score several kinds of features, each given by video id, on the clips that have them all."""
     warn_of_skipped(dataset.skipped.values())
     num_pretrained_on = len(dataset.tested_ids().intersection(dataset.seen))
-    clips = dataset.used_clips()
+    clips, classes = dataset.used_clips(), {str(clip.label) for clip in dataset.clips}
     readable = [clip for clip in clips if all(clip.video_id in e for e in embeddings.values())]
     dataset = dataset._replace(clips=readable)
     rows = [row for name in embeddings for row in _predict(name, embeddings[name], dataset)]
@@ -114,8 +116,9 @@ def probe_embeddings(
     scores = _score(predictions)
     accuracy, low, high = map(float, scores.iloc[0][["accuracy", "low", "high"]])
     predictions = predictions.drop(columns="video_id")
+    untested = sorted(classes.difference(predictions["label"]))
     return ProbeEvaluation(
-        accuracy, (low, high), scores, predictions, num_pretrained_on, dataset.skipped
+        accuracy, (low, high), scores, predictions, num_pretrained_on, dataset.skipped, untested
     )
 
 

@@ -2,8 +2,9 @@
 
 import posixpath
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from functools import cache
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -13,10 +14,12 @@ from pipelines.features.inspection.findings import COLUMNS, STILL_REMARKS
 from pipelines.features.inspection.geometry import SEED
 from pipelines.features.reports.clips import encoded, rendered
 from pipelines.features.reports.short_paths import SharedPaths
-from pipelines.io.csv_rows import csv_bytes
+from pipelines.io.atomic import check_unedited, check_writable
+from pipelines.io.csv_rows import Form, beginning_of, csv_bytes, has_columns
+from pipelines.io.curated_table import KEEP, SPLIT, YES, lower_case
 from pipelines.io.errors import plural
 from pipelines.io.progress import reported
-from pipelines.io.written_files import check_replaceable, write_files
+from pipelines.io.written_files import check_output, check_replaceable, write_files
 from pipelines.video.film_strip import film_strip
 from pipelines.video.video_files import path_cell
 
@@ -31,18 +34,22 @@ type Figure = dict[str, Any]
 
 def check_outputs(page: Path) -> None:
     check_replaceable(page, f"<title>{TITLE}</title>".encode())
-    check_replaceable(page.with_suffix(".csv"), f"{','.join(COLUMNS)}\n".encode())
+    check_writable(table := page.with_suffix(".csv"))
+    check_output(table, lambda path: has_columns(beginning_of(path), COLUMNS[:2], lower_case))
 
 
-def write_outputs(page: Path, findings: pd.DataFrame, by: str | None, is_table: bool) -> None:
-    cells = findings[[*COLUMNS]].astype(str).where(findings.notna(), "")
-    for column in ("video", "duplicate_of"):
+def write_outputs(
+    page: Path, html: bytes, dataset: pd.DataFrame, form: Form, record: Mapping[str, Any]
+) -> None:
+    """Write the page, and the table in the `form` that it had when it was read."""
+    cells, table = dataset.astype(str).where(dataset.notna(), ""), page.with_suffix(".csv")
+    for column in ("video", "duplicate_of", "part_of"):
         cells[column] = [path and path_cell(path) for path in cells[column]]
-    rows = (dict(zip(COLUMNS, row, strict=True)) for row in cells.to_numpy())
-    html = _render(findings, by, is_table)
-    contents = {page.with_suffix(".csv"): csv_bytes(COLUMNS, rows), page: html}
+    rows = (dict(zip(cells.columns, row, strict=True)) for row in cells.to_numpy())
     check_outputs(page)  # Hours may have passed since the first check.
-    write_files(contents)
+    if form.digest:
+        check_unedited(table, form.digest)
+    write_files({table: csv_bytes([*cells], rows, form), page: html}, {table: record})
 
 
 def summarise(findings: pd.DataFrame) -> str:
@@ -52,7 +59,11 @@ def summarise(findings: pd.DataFrame) -> str:
         f"{num_copies} {'copy' if num_copies == 1 else 'copies'}",
         *(f"{count} {kind}" for kind, count in kinds.value_counts().items()),
     ]
-    return f"{plural(len(findings), 'video')}: {', '.join(counts)}"
+    kept = findings[findings[KEEP] == YES].replace({SPLIT: {"": "unused"}})
+    roles = [f"{count} {role}" for role, count in kept[SPLIT].value_counts().items()]
+    return (
+        f"{plural(len(findings), 'video')}: {', '.join(counts)}. Kept: {', '.join(roles) or 'none'}"
+    )
 
 
 def _fault_kinds(findings: pd.DataFrame) -> pd.Series[str]:
@@ -90,7 +101,7 @@ class _Previews:
         ]
 
 
-def _render(findings: pd.DataFrame, by: str | None, is_table: bool) -> bytes:
+def render(findings: pd.DataFrame, by: str | None, is_table: bool) -> bytes:
     previews, folders = _Previews(), findings["video"].map(posixpath.dirname).replace("", ".")
     names = findings["video"].map(SharedPaths(findings["video"]).name)
     videos = findings.assign(
@@ -105,6 +116,10 @@ def _render(findings: pd.DataFrame, by: str | None, is_table: bool) -> bytes:
     copies = videos[videos["group_size"] > 1]
     copies = copies.sort_values(["group_size", "is_copy"], ascending=[False, True])
     groups = [*copies.groupby("original", sort=False)]
+    parts = [
+        (whole, pd.concat([videos[videos["video"] == whole], members]))
+        for whole, members in islice(videos[videos["part_of"] != ""].groupby("part_of"), NUM_GROUPS)
+    ]
     clusters = [*distinct.sort_values(["is_still", "distance"]).groupby("cluster")]
     moving = distinct[~distinct["is_still"]]  # The others are shown as faults.
     landmarks = distinct[distinct["is_landmark"].astype(bool)]
@@ -120,6 +135,8 @@ def _render(findings: pd.DataFrame, by: str | None, is_table: bool) -> bytes:
         "faults": previews.sections(videos.groupby(_fault_kinds(videos)), NUM_FAULTS),
         "clusters": previews.sections(clusters[:NUM_CLUSTERS], NUM_MEMBERS),
         "groups": previews.sections(groups[:NUM_GROUPS], NUM_MEMBERS),
+        "parts": previews.sections(parts, NUM_MEMBERS),
+        "num_wholes": len({*videos["part_of"]} - {""}),
         "points": previews.figures(landmarks.sample(frac=1, random_state=SEED)),
         "folders": landmarks["folder"].value_counts().index.tolist(),
     }

@@ -67,10 +67,10 @@ def _runs(job: FinishedJob) -> Sequence[Settings]:
 
 
 def _mistook_footage(job: FinishedJob, run: Settings) -> bool:
-    """Up to release 0.16, some copies were missed, and other trials were taken for copies."""
+    """Up to release 0.17, some copies were missed; up to 0.16, other trials passed for copies."""
     versions = json.loads(_read_stamp(Path(run["out"]))["versions"])
     release = [*map(int, versions.get("motion-pipelines", "0.0").split(".")[:2])]
-    return release < [0, 17] and job.is_screened_wrongly(run)
+    return release < [0, 18] and job.is_screened_wrongly(run)
 
 
 def _withheld_wrongly(job: FinishedJob) -> bool:
@@ -157,7 +157,7 @@ WRONG_RESULTS = (
     WrongResult(
         ("classify_videos", "learn_classifiers", "label_with_teacher"),
         _screened_pool_wrongly,
-        "release 0.16 or earlier trained on test footage, or left out other unlabelled clips",
+        "release 0.17 or earlier trained on test footage, or left out other unlabelled clips",
     ),
     WrongResult(
         ("select_source",),
@@ -167,12 +167,12 @@ WRONG_RESULTS = (
     WrongResult(
         ("select_source",),
         _selected_wrongly,
-        "release 0.16 or earlier pretrained on test footage, or left out other videos as such",
+        "release 0.17 or earlier pretrained on test footage, or left out other videos as such",
     ),
     WrongResult(
         ("build_manifest", "select_split"),
         _withheld_wrongly,
-        "release 0.16 or earlier missed copies of test clips, or withheld other clips as copies",
+        "release 0.17 or earlier missed copies of test clips, or withheld other clips as copies",
     ),
     WrongResult(
         ("export_model", "export_fast_model"),

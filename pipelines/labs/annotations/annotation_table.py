@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.csv_rows import CsvRow, Form, read_table
+from pipelines.io.curated_table import is_curated, is_kept
 from pipelines.io.errors import DatasetError, listed
 from pipelines.labs.annotations.cells import UNCLEAR, is_missing
 from pipelines.labs.annotations.columns import column_names
@@ -201,6 +202,11 @@ def read_annotations(
     table's folder and the working directory.
     """
     table = read_table(path, NEEDED, column_names)
+    if is_curated(path):  # The rows that are not kept stay in the file, if it is rewritten.
+        dropped = [row.values for row in table.rows if not is_kept(path, row)]
+        kept = [row for row in table.rows if is_kept(path, row)]
+        table = table._replace(rows=kept, form=table.form._replace(below=dropped))
+        folders = folders or [path.parent, Path()]
     names = video_files.NamedFiles()
     # A generated table has exact paths, so a missing clip was deleted, not renamed.
     is_generated = path.with_name(DRAWN_RECORD.format(path.name)).exists()

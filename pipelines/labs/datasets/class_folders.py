@@ -27,6 +27,7 @@ from pipelines.labs.tracks.track_files import why_no_recordings
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.datasets.listing import one_per_id
 from pipelines.video.datasets.manifest import video_id_of
+from pipelines.video.datasets.ucf101 import official_group
 from pipelines.video.duplicates import backups, pairs_of_copies
 from pipelines.video.frame_folders import MIN_FRAMES
 from pipelines.video.video_files import (
@@ -155,8 +156,9 @@ def _group_by_recording(rows: Rows, options: CsvOptions) -> None:
     """Set each clip's group from the regex setting `recording`, instead of from its folder."""
     recordings = recordings_of(rows, options)
     # A single folder that contains every clip is not a recording.
-    if recordings or len({row["group"] for row in rows.values() if row["label"]}) == 1:
-        for path, row in rows.items():
+    is_one_folder = len({row["group"] for row in rows.values() if row["label"]}) == 1
+    for path, row in rows.items():
+        if options.recording or is_one_folder or not row["group"]:
             row["group"] = recordings.get(path, "")
 
 
@@ -246,9 +248,12 @@ def _may_be_class(folder: str) -> bool:
 
 
 def recordings_of(paths: Collection[str], options: CsvOptions) -> dict[str, str]:
-    """Extract each clip's recording name from its path with the `recording` regex setting."""
+    """Extract each clip's recording name from its path with the `recording` regex setting.
+
+    Without that setting, only the official names of UCF101 give recordings.
+    """
     if not options.recording:
-        return {}
+        return {path: group for path in paths if (group := official_group(path))}
     try:
         pattern = re.compile(options.recording)
     except re.error as error:

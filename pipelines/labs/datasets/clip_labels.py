@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from pipelines.io.curated_table import is_curated
 from pipelines.io.errors import DatasetError, listed
 from pipelines.io.system import command_line
 from pipelines.labs.annotations.annotation_table import (
@@ -39,7 +40,17 @@ class LabelledClip(NamedTuple):
 
 
 def read_clip_labels(options: CsvOptions, classes: Collection[str] = ()) -> list[LabelledClip]:
-    """Return the labelled clips of all splits, and warn of any problems with their labels.
+    """Return the labelled clips of all splits, and warn of any problems with their labels."""
+    clips, remarks = clips_and_remarks(options, classes)
+    for remark in remarks:
+        log.warning("%s", remark)
+    return clips
+
+
+def clips_and_remarks(
+    options: CsvOptions, classes: Collection[str] = ()
+) -> tuple[list[LabelledClip], list[str]]:
+    """Return the labelled clips, and the problems with their labels.
 
     Without an annotation table or the setting `class_folder`, the depth of the class folders is
     inferred from the folders that are named after a model's `classes`.
@@ -79,9 +90,7 @@ def read_clip_labels(options: CsvOptions, classes: Collection[str] = ()) -> list
         raise DatasetError("\n".join([problem, *remarks]))
     if len(clips) < len(rows):
         remarks.append(f"Clips without a class, which are left out: {len(rows) - len(clips)}")
-    for remark in remarks:
-        log.warning("%s", remark)
-    return clips
+    return clips, remarks
 
 
 def _read_user_table(table: AnnotationTable, options: CsvOptions) -> tuple[Rows, list[str]]:
@@ -98,6 +107,7 @@ def _read_user_table(table: AnnotationTable, options: CsvOptions) -> tuple[Rows,
             row["group"] = animal_by_clip.get(clip, "")
     if missing := describe_missing(table):
         remarks.append(f"Skipped: {missing}")
-    if unlisted := sorted({*nameable_files(Path(options.root))[0]} - rows.keys()):
+    unlisted = sorted({*nameable_files(Path(options.root))[0]} - rows.keys())
+    if unlisted and not is_curated(table.path):
         remarks.append(f"Skipped clips without a row in {table.path}: {listed(unlisted, 3)}")
     return rows, remarks

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from pipelines.io.atomic import check_unedited, update_file
 from pipelines.io.csv_rows import Form, write_csv_rows
+from pipelines.io.curated_table import KEEP, YES, is_curated
 from pipelines.io.errors import DatasetError, OutdatedEditError, likely_typo, listed
 from pipelines.labs.annotations.annotation_table import (
     CHECKSUM,
@@ -170,6 +171,7 @@ def _write_labels(
         clip = clips.get(name) or Clip(name)
         if name not in rows:
             cells = clip.cells | {CHECKSUM: clip.checksum} if is_generated else {}
+            cells |= {KEEP: YES} if is_curated(path) else {}
             rows[name] = dict.fromkeys(table.columns, "") | cells | {"video": path_cell(name)}
         row = rows[name]
         had_label = row["label"] or (clip.given_label and any(map(row.get, splits)))

@@ -29,6 +29,8 @@ from pipelines.labs.datasets.scene_groups import (
 )
 from pipelines.settings.datasets import CsvOptions
 
+SAVED = "The split is saved in"
+
 
 def assign_groups(rows: Rows, to: Iterable[str], options: CsvOptions) -> None:
     recordings = recordings_of(rows, options)
@@ -146,7 +148,7 @@ def describe_splits(
     later = f"add new rows {new}, or delete the split columns to regenerate them"
     if not is_own:
         later = "you may edit it; later runs only add new clips"
-    messages.append(f"The split is saved in {path}: {later}")
+    messages.append(f"{SAVED} {path}: {later}")
     if inferred := describe_groups([row["group"] for row in labelled.values()]):
         messages.append(inferred)
     elif recordings:

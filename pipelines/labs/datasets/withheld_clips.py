@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from pipelines.io.errors import ConfigError, listed
 from pipelines.io.file_identity import file_state
@@ -26,6 +26,9 @@ from pipelines.video.datasets.manifest import EXCLUDED, LABELLED_ROLES, WITHHELD
 from pipelines.video.datasets.splits import split_names_of, videos_in_role
 from pipelines.video.frame_folders import fingerprint
 from pipelines.video.identical_clips import frames_digest, with_equal_frames
+
+if TYPE_CHECKING:
+    from pipelines.video.related_videos import Relations
 
 CONTENT, GROUP, SCENE = "content", "group", "scene"
 # A scene with several classes and at least this share of the clips counts as a fixed camera, not
@@ -186,7 +189,12 @@ def _find_origins(
     }
     for clip in scenes.keys() - origins.keys():
         origins[clip].append(scenes[clip])
-    for copies in find_copies(dataset, options.root, states, options.recording == INDEPENDENT):
+    shared = find_shared(dataset, options.root, states, options.recording == INDEPENDENT)
+    # The clips of one compilation are unrelated, so these pairs pass on no other origin.
+    for pair in (*shared.parts, *shared.overlaps):
+        for clip in pair:
+            origins[clip].append(Origin(CONTENT, "\0".join(pair)))
+    for copies in shared.copies:
         joint = [Origin(CONTENT, copies[0]), *chain(*(origins[clip] for clip in copies))]
         origins.update(dict.fromkeys(copies, joint))
     undivided = {name for name in cameras if name and not is_divided(name)}
@@ -217,7 +225,10 @@ def _name_groups(
             clip: "" if group == recordings.get(clip) or scene_of(group) else group
             for clip, group in groups.items()
         }
-    return {clip: group or recordings.get(clip, "") for clip, group in groups.items()}
+    return {
+        clip: recordings.get(clip, group) if not group or scene_of(group) else group
+        for clip, group in groups.items()
+    }
 
 
 def read_states(root: Path, clips: Sequence[str]) -> dict[str, str]:
@@ -242,11 +253,12 @@ def _infer_scenes(
     return groups
 
 
-def find_copies(
+def find_shared(
     dataset: str, root: str, states: Mapping[str, str], only_identical: bool = False
-) -> list[list[str]]:
-    """Return the sets of identical or converted clips."""
-    from pipelines.labs.datasets.converted_clips import with_converted_copies  # slow to load
+) -> Relations:
+    """Return the clips that share footage."""
+    from pipelines.labs.datasets.converted_clips import cached_relations  # slow to load
+    from pipelines.video.related_videos import Relations
 
     caches = {1: Digests(dataset, "first_frames"), None: Digests(dataset, "all_frames")}
 
@@ -259,4 +271,6 @@ def find_copies(
     finally:  # Save the caches even if interrupted, so that the next run resumes.
         for cache in caches.values():
             cache.save()
-    return identical if only_identical else with_converted_copies(dataset, root, states, identical)
+    if only_identical:
+        return Relations(identical, [], [])
+    return cached_relations(dataset, root, states, identical)

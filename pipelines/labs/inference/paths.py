@@ -27,6 +27,7 @@ def split_model(paths: Sequence[str]) -> tuple[str, list[str]]:
     The model defaults to `builtin` only if the first path is clearly a video, so that a mistyped
     model name gives an error.
     """
+    from pipelines.io.curated_table import is_curated
     from pipelines.video.frame_folders import frames_in
     from pipelines.video.video_files import VIDEOS, find_video_files
     from pipelines.video.video_paths import LIST_SUFFIX
@@ -39,7 +40,7 @@ def split_model(paths: Sequence[str]) -> tuple[str, list[str]]:
     if first.is_dir():
         is_video = any(find_video_files(first)) or bool(frames_in(first))
     else:
-        is_video = first.suffix.lower() in {*VIDEOS.extensions, LIST_SUFFIX}
+        is_video = first.suffix.lower() in {*VIDEOS.extensions, LIST_SUFFIX} or is_curated(first)
     if is_model and not is_video:
         raise ConfigError(f"expected videos after the model {name}, found none")
     return (BUILTIN, [*paths]) if is_video or not others else (name, others)

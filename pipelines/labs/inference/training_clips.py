@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.threads import in_order, num_processors
-from pipelines.labs.datasets.withheld_clips import find_copies, read_states
+from pipelines.labs.datasets.withheld_clips import find_shared, read_states
 from pipelines.labs.inference.model import DIGEST_LENGTH, Model, ModelConfig
 from pipelines.labs.inference.model_folder import find_training_dataset
 from pipelines.video.container import VideoContainer
@@ -42,7 +42,7 @@ def with_frame_digests(config: ModelConfig, runs: Sequence[TrainedRun]) -> Model
 
 
 def find_converted_copies(model: Model, paths: Sequence[Path]) -> set[Path]:
-    """Return the `paths` that are re-encoded copies of clips in the model's training folder.
+    """Return the `paths` that share footage with clips in the model's training folder.
 
     The training clips must be decoded, so the result is empty if the model was moved out of the
     project that trained it.
@@ -58,7 +58,8 @@ def find_converted_copies(model: Model, paths: Sequence[Path]) -> set[Path]:
     by_key = {path_from(root, str(path)): path for path in paths}
     states = read_states(root, [*dict.fromkeys([*nameable_files(root)[0], *by_key])])
     converted, training_digests = set[Path](), {*model.config.training_digests}
-    for copies in find_copies(name, str(root), states):
+    shared = find_shared(name, str(root), states)
+    for copies in shared.linked():
         if not (given := [by_key[key] for key in copies if key in by_key]):
             continue
         if any(map(training_digests.intersection, clip_digests([root / key for key in copies]))):

@@ -16,9 +16,10 @@ from werkzeug.wrappers import Response
 
 from pipelines.features.reports.clips import rendered
 from pipelines.io.csv_rows import clean_cell
+from pipelines.io.curated_table import is_curated
 from pipelines.io.errors import OutdatedEditError, UnreadableVideoError, likely_typo
 from pipelines.io.file_identity import digest_if_present
-from pipelines.io.system import command_line
+from pipelines.io.system import command_line, relative
 from pipelines.labs.annotations.annotation_table import class_key, is_class
 from pipelines.labs.datasets.class_shortcuts import ClassKeys, follow_table
 from pipelines.labs.labelling.active_learning import Answer, Described, Learned, change, learn
@@ -330,9 +331,10 @@ def label_in_browser(path: Path, unlabelled: Path | None, table: str | None) -> 
     warnings.filterwarnings("ignore", message="The least populated class")
     title = path.resolve().name
     lines = [OPENING]
-    arguments = [path, "--unlabelled", unlabelled] if unlabelled else [path]
-    closing = f"To train a model on these labels: motion train {command_line(map(str, arguments))}"
     clips = ClipFolder(path, unlabelled, table or USUAL_TABLE)
+    dataset = relative(clips.table) if is_curated(clips.table) else path
+    arguments = [dataset, "--unlabelled", unlabelled] if unlabelled else [dataset]
+    closing = f"To train a model on these labels: motion train {command_line(map(str, arguments))}"
     if unlabelled:
         lines.append(f"It shows the clips of {path} and {unlabelled}; labels go to {clips.table}.")
         if other_table := labelled_elsewhere(unlabelled):

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from pipelines.features.descriptors.motion_volume import read_motion
 from pipelines.io.atomic import update_file
+from pipelines.io.curated_table import is_curated
 from pipelines.io.errors import ConfigError, DatasetError, UnreadableVideoError, listed
 from pipelines.labs.annotations.annotation_table import (
     Rows,
@@ -60,6 +61,8 @@ class ClipFolder:
                 f"recording to annotate, such as {root / recordings[0].path}"
             )
         files, _ = nameable_files(root)
+        if is_curated(self.table):
+            files = [row.clip for row in read_annotations(root, self.table).rows if row.is_there]
         more = nameable_files(unlabelled)[0] if unlabelled else []
         pool = {path_from(root, f"{unlabelled}/{path}"): f"{unlabelled}/{path}" for path in more}
         if not files and not pool:

@@ -12,6 +12,7 @@ import msgspec
 from pipelines.io.csv_rows import composed
 from pipelines.settings.datasets import UNLABELLED
 from pipelines.video.datasets.manifest import EXCLUDED, WITHHELD, ProbedVideo
+from pipelines.video.datasets.ucf101 import official_group
 from pipelines.video.probed_files import ProbedFile
 from pipelines.video.segments import MARKER
 
@@ -174,4 +175,4 @@ def possible_groups(video: ProbedFile, recording: str) -> set[str]:
     }
     if recording and (match := re.search(recording, str(plain))):
         names.add((" ".join(filter(None, match.groups())) or match[0]).strip())
-    return names
+    return (names | {official_group(video.path)}) - {""}

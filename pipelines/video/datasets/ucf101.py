@@ -35,6 +35,12 @@ ORIGIN = (
 _FILE_NAME = re.compile(r"v_(?P<name>[^_]+)_(?P<group>g\d+)_c\d+")
 
 
+def official_group(path: str) -> str:
+    """Return the recording that a file's official name gives, such as Archery_g01, or ""."""
+    match = _FILE_NAME.match(path.rpartition("/")[2])
+    return f"{match['name']}_{match['group']}" if match else ""
+
+
 def required_paths(root: Path, options: Ucf101Options) -> list[Path]:
     lists = [f"{role}list0{number}.txt" for role in ("train", "test") for number in (1, 2, 3)]
     folder = find_annotations(root, "classInd.txt", LISTS)

@@ -52,7 +52,18 @@ def test_each_video_gets_its_original_and_remark():
     assert {*table["cluster"].dropna()} == {1, 2}
     assert table.loc["copy", "cluster":"y"].tolist() == table.loc["0", "cluster":"y"].tolist()
     written = pd.read_csv("inspect.csv")
-    assert [*written] == ["video", "duplicate_of", "cluster", "outlier_score", "x", "y", "remark"]
+    assert [*written][:7] == [
+        "video",
+        "duplicate_of",
+        "cluster",
+        "outlier_score",
+        "x",
+        "y",
+        "remark",
+    ]
+    assert [*written][7:] == ["part_of", "keep", "group", "split1"]
+    assert {*table.index[table["keep"] == "no"]} == {"copy", "black", "still", "broken"}
+    assert section("copies").count("2.0 s at") == 2
     np.testing.assert_array_equal(written["outlier_score"], table["outlier_score"])
 
 
@@ -168,15 +179,13 @@ def test_names_that_are_not_utf8_get_their_rows():
         assert len(pd.read_csv("inspect.csv")) == num_rows
 
 
-def test_an_edited_table_is_not_overwritten():
-    run("inspect videos -o report.html")
-    pd.read_csv("report.csv").assign(keep=True).to_csv("report.csv", index=False)
-    edited = Path("report.csv").read_bytes()
+def test_another_table_is_not_overwritten():
+    Path("report.csv").write_text("video,label\na.mp4,wave\n")
 
     with pytest.raises(PipelineError, match=r"report\.csv"):
         run("inspect videos -o report.html")
 
-    assert Path("report.csv").read_bytes() == edited
+    assert "wave" in Path("report.csv").read_text()
 
 
 def test_unclear_input_is_refused():

@@ -295,3 +295,30 @@ print(max(sizes))
     assert num_clips > encoder.backbone.config.test.num_clips
     np.testing.assert_allclose(np.load("whole.npy"), encoder.embed(paths), atol=1e-4)
     np.testing.assert_allclose(np.load("windows.npy"), windows, atol=1e-4)
+
+
+def test_clips_too_short_to_be_found_need_their_groups_or_a_statement(make_video):
+    for seed, name in enumerate(CLIPS):
+        make_video(Path("clips", name), num_frames=6, seed=seed)
+    for seed, name in enumerate(["pool/other.avi", "pool/day0.avi"]):
+        make_video(Path(name), num_frames=60, seed=20 + seed)
+    pretrain_on(Path("pool/other.avi"))
+
+    with pytest.raises(DatasetError, match="new_clips"):
+        evaluate("net", "clips")
+    assert len(scored_groups(evaluate("net", "clips", new_clips=True))) == 4
+
+    pretrain_on(Path("pool/other.avi"), Path("pool/day0.avi"))
+    assert scored_groups(evaluate("net", "clips")) == {"day1", "day2", "day3"}
+
+
+def test_the_summary_names_an_untested_class_and_uses_the_groups_of_ucf101(make_video, capsys):
+    names = [(label, group, clip) for label in "AB" for group in (1, 2, 3) for clip in (1, 2)]
+    for seed, (label, group, clip) in enumerate([*names, ("Rare", 1, 1), ("Rare", 1, 2)]):
+        make_video(Path(f"ucf/{label}/v_{label}_g0{group}_c0{clip}.avi"), seed=seed)
+
+    main(build_parser().parse_args(["evaluate", "other", "ucf", "--new-clips", "-o", "out.csv"]))
+
+    assert "Rare" in capsys.readouterr().out
+    folds = pd.read_csv("out.csv").groupby("group")["split"].nunique()
+    assert folds.to_dict() == {f"{label}_g0{group}": 1 for label, group, _ in names}

@@ -17,7 +17,7 @@ from pipelines.io.upgrade.wrong_results import FinishedJob, explain_wrong_result
         (["pool"], "0.6.0", True, True),
         (["pool"], "0.16.0", True, True),
         (["pool"], "0.16.0", False, False),
-        (["pool"], "0.17.0.dev0", True, False),
+        (["pool"], "0.18.0.dev0", True, False),
         ([], "0.16.0", True, False),
     ],
 )

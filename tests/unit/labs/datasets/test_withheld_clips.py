@@ -16,7 +16,7 @@ from pipelines.runner.datasets.catalog import list_videos
 from pipelines.video.datasets.manifest import EXCLUDED, WITHHELD
 from pipelines.video.decoding import VideoReader
 from tests.films import copy_packets, write_film
-from tests.footage import trial, write_copy, write_h264
+from tests.footage import footage, trial, write, write_copy, write_h264
 from tests.unit.labs.datasets.test_scene_groups import STANZA, TABLE, film, recordings
 from tests.unit.labs.datasets.test_scene_groups import in_project as in_project
 from tests.unit.labs.observations.test_independence import answer_all
@@ -332,3 +332,25 @@ def test_independent_clips_may_have_one_name_but_not_one_content(make_video):
     shutil.copy("clips/train/a/2.avi", "clips/test/a/3.avi")
 
     assert withheld(recording=INDEPENDENT) == {"train/a/2.avi"}
+
+
+def test_the_groups_of_ucf101_count_in_a_split_that_was_stored_with_inferred_ones():
+    names = ["v_A_g01_c01.avi", "v_A_g01_c02.avi", "v_A_g02_c01.avi"]
+    lines = (
+        f"{name},a,inferred_scene_{n + 1},{'train' if n else 'test'}"
+        for n, name in enumerate(names)
+    )
+    write_table("video,label,group,split1", *lines)
+
+    assert withheld() == {names[1]}
+
+
+@pytest.mark.slow
+def test_a_compilation_with_a_test_clip_is_withheld_but_not_its_other_clip():
+    first, second = footage(0, 2), footage(1, 2, scene=1)
+    for name, frames in {"first": first, "second": second, "both": first + second}.items():
+        write(Path(f"clips/{name}.avi"), frames)
+    lines = "first.avi,a,1,test", "second.avi,a,2,train", "both.avi,a,3,train"
+    write_table("video,label,group,split1", *lines)
+
+    assert withheld() == {"both.avi"}

@@ -2,7 +2,7 @@
 
     python -m docs.scripts.make_inspection_picture REPORT.html
 
-The picture shows the surveillance clips `nofi*`, with the copies that `score_inspection` adds.
+The picture shows the surveillance clips `nofi*`, with the copies that `score_copies` adds.
 """
 
 import sys

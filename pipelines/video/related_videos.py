@@ -176,7 +176,9 @@ def _relate(
                 whole, offset, end
             )
             candidates.setdefault(other.video_id, (other, is_inside, is_inside and is_copy))
-    motion_suffices = bool(candidates) and shared_footage.has_complex_motion(video)
+    # Several videos that look alike may be trials of one stimulus, which gives them one motion.
+    is_sole = len({copies[other_id] for other_id in candidates}) == 1
+    motion_suffices = is_sole and shared_footage.has_complex_motion(video)
     # A search ends with the first whole copy. Shorter videos are there only to be told apart from.
     while any(other.duration_seconds >= file.duration_seconds for other, *_ in candidates.values()):
         clips = videos._replace(files=[other for other, *_ in candidates.values()])

@@ -115,7 +115,7 @@ class ClipIndex:
             clip = clip._replace(pixels=clip.pixels.astype(np.float32) @ _resampling(SIDE_PX, zoom))
             may_be_unchanged = abs(clip.duration - video.duration) < DURATION_TOLERANCE_SECONDS
             for speed in (1.0, speeds[index]) if may_be_unchanged else (speeds[index],):
-                if self._only_copies and abs(speed - 1) > MAX_COPY_STRETCH:
+                if self._only_copies and may_be_unchanged and abs(speed - 1) > MAX_COPY_STRETCH:
                     continue
                 if (start := _verify(video.pixels, speed * video.seconds, clip, least)) is not None:
                     yield Match(index, start / speed, video.duration / 2, True, speed, zoom)

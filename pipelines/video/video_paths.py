@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from pipelines.io.atomic import decoded
 from pipelines.io.curated_table import with_kept_videos
-from pipelines.io.errors import ConfigError, listed
+from pipelines.io.errors import ConfigError
 from pipelines.io.system import IS_WINDOWS, slashed
 from pipelines.video.frame_folders import frames_in
 from pipelines.video.pause_setting import PAUSES_FILE
@@ -42,38 +42,28 @@ def listed_paths(paths: Sequence[str]) -> list[str]:
 
 
 def _read_list(path: Path) -> list[str]:
-    """Read paths that all start in the working directory, or all in the list's folder."""
-    lines = re.split(r"\r\n?|\n", decoded(path, path.read_bytes(), ConfigError)[0])
-    readings = [
-        {number: _listed_file(line, folder) for number, line in enumerate(lines, 1) if line.strip()}
-        for folder in ([""] if path.parent.samefile(".") else ["", str(path.parent)])
-    ]
-    files, *others = sorted(readings, key=lambda reading: [*reading.values()].count(None))
-    if missing := [number for number, file in files.items() if file is None]:
-        more = f"; see also line {listed([*map(str, missing[1:])], 5)}" if missing[1:] else ""
-        raise ConfigError(
-            f"{path} line {missing[0]}: expected a file or folder, from here or from the list's "
-            f"folder, found none for {lines[missing[0] - 1].strip()!r}{more}"
-        )
-    for number, other in others[0].items() if others and None not in others[0].values() else ():
-        if other and other != files[number] and not Path(other).samefile(files[number] or ""):
+    files, text = [], decoded(path, path.read_bytes(), ConfigError)[0]
+    for number, line in enumerate(re.split(r"\r\n?|\n", text), 1):
+        if file := _listed_file(line):
+            files.append(file)
+        elif line.strip() and not line.lstrip().startswith("#"):
             raise ConfigError(
-                f"{path} line {number}: expected one file, found {files[number]} and {other}. "
-                "Write absolute paths, or run the command in the list's folder"
+                f"{path} line {number}: expected a path from the working folder, found no file or "
+                f"folder {line.strip()!r}"
             )
-    return [file for file in files.values() if file]
+    return files
 
 
-def _listed_file(line: str, folder: str) -> str | None:
-    """Return the file that a line names; "" for a comment, and None if there is no such file."""
+def _listed_file(line: str) -> str | None:
+    """Return the file that a line names, or on Windows a pattern that has matches."""
     texts = [line.strip()]
     while number := re.search(r"[\s,;]+-?\d+$", texts[-1]):  # A class, as in UCF101's lists.
         texts.append(texts[-1][: number.start()])
     for name in (line, *(text.strip("\"'").replace("\\", "/") for text in texts)):
-        file = os.path.join(folder, os.path.expanduser(name))  # noqa: PTH111, PTH118 - for speed
-        if name and "\0" not in name and os.access(file, os.F_OK):
+        file = os.path.expanduser(name)  # noqa: PTH111 - for speed
+        if "\0" not in file and os.access(_matches(file)[0] if IS_WINDOWS else file, os.F_OK):
             return file
-    return "" if texts[0].startswith("#") else None
+    return None
 
 
 def list_videos(

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from pipelines.io.errors import ConfigError
-from pipelines.video.video_paths import listed_paths
+from pipelines.video.video_paths import existing_paths, listed_paths
 
 NAMES = ["a/1.mp4", "b/1.mp4", "a/day 2", "a/day", "b/it's, #3.avi", "#4.avi"]
 FORMS = ["{}", " {} ", '"{}"', "'{}'", "{}\t3", '"{}" 120 -1', "{},0", "./{}"]
@@ -23,7 +23,7 @@ def files(tmp_path, monkeypatch):
 @pytest.mark.parametrize("seed", range(10))
 def test_any_spelling_gives_the_files(seed):
     rng = random.Random(seed)
-    start, lines = rng.choice(["", "data/", f"{Path.cwd()}/data/"]), []
+    start, lines = rng.choice(["data/", f"{Path.cwd()}/data/"]), []
     for name in NAMES:
         line = rng.choice(FORMS).format(start + name).replace(".//", "/")
         lines += [line.replace("/", rng.choice("/\\")), *rng.sample(["", " ", "# a note"], 1)]
@@ -37,15 +37,14 @@ def test_any_spelling_gives_the_files(seed):
 
 @pytest.mark.parametrize("line", ["a/gone.mp4", "x" * 300, "7", "a\0"])
 def test_a_bad_line_is_named(line):
-    Path("data/list.txt").write_text(f"a/1.mp4\r\n\n{line}\n", newline="")
+    Path("data/list.txt").write_text(f"data/a/1.mp4\r\n\n{line}\n", newline="")
 
     with pytest.raises(ConfigError, match=r"list\.txt line 3"):
         listed_paths(["data/list.txt"])
 
 
-def test_a_list_that_fits_two_folders_is_refused():
-    Path("data/list.txt").write_text("#4.avi\n")
-    Path("#4.avi").touch()
+def test_a_list_may_have_wildcards_on_windows(monkeypatch):
+    monkeypatch.setattr("pipelines.video.video_paths.IS_WINDOWS", True)
+    Path("list.txt").write_text("data/*/1.mp4\n")
 
-    with pytest.raises(ConfigError, match="absolute"):
-        listed_paths(["data/list.txt"])
+    assert existing_paths(listed_paths(["list.txt"])) == ["data/a/1.mp4", "data/b/1.mp4"]

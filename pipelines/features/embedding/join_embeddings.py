@@ -4,6 +4,7 @@ from pipelines.features.embedding.cells_store import AddedCells
 from pipelines.features.embedding.table_store import FeatureTable, write_batches
 from pipelines.io.command import Arguments, Files, Output, log, run
 from pipelines.io.former_outputs import FormerOutputs, remove_version
+from pipelines.io.parquet import read_stamp
 
 
 class JoinEmbeddings(Arguments):
@@ -22,10 +23,11 @@ def main(args: JoinEmbeddings) -> None:
     cells = AddedCells(*(version / args.out.name for version in former))
     write_batches(args.out, cells.add_to(batches, tables), first.record, args.stamp(), cells.fields)
     for version in former:
-        if cells.are_all_used:
+        # Other programs drop the stamp, and their edits of our own columns are not carried over.
+        if cells.are_all_used and read_stamp(version / args.out.name):
             remove_version(version)
         else:
-            log.warning("some of your cells fit no row any more, and are kept in %s", version)
+            log.warning("the former table may have edits that the new one lacks; see %s", version)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 """The workflow's shards share their rows, and their table keeps a user's cells."""
 
+import shutil
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -48,4 +49,7 @@ def test_videos_that_swap_shards_keep_their_vectors_and_cells(tmp_path, monkeypa
     assert rows["label"].dropna().tolist() == ["c0", "b0", "b1", "a0", "a1"]
     expected = [vectors_of(TABLE.parent / video, 1) for video in rows["video"][::2]]
     np.testing.assert_array_equal(np.stack(rows["embedding"]), np.vstack(expected))
-    assert not FORMER.exists()
+    (edited,) = FORMER.rglob("*.parquet")  # Its own columns may have been edited too.
+    shutil.rmtree(edited.parent)
+    assert run_jobs("d", "a", "b")["label"].equals(rows["label"])
+    assert not [*FORMER.rglob("*.parquet")]

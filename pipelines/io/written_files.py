@@ -30,9 +30,9 @@ def _record_path(path: Path) -> Path:
 
 
 def recorded_origin(path: Path) -> dict[str, Any]:
-    """Return a file's origin without reading the file for edits; {} if either is missing."""
+    """Return a file's origin without reading the file for edits; {} if it is missing or empty."""
     with suppress(FileNotFoundError, ValueError, KeyError, TypeError):
-        if path.is_file():
+        if path.is_file() and path.stat().st_size:
             return dict(json.loads(_record_path(path).read_bytes())["origin"])
     return {}
 

@@ -63,7 +63,7 @@ class FeatureFolder:
         self._check_settings()
         self._by_digest = defaultdict[str, list[Path]](list)
         self._by_owner = defaultdict[str, list[Path]](list)
-        for array, origin in sorted(list_origins(path), key=lambda pair: -len(pair[0].parts)):
+        for array, origin in sorted(list_origins(path)):
             if "relative_video" in origin:
                 self._by_digest[origin["digest"]].append(array)
                 if array.suffix == ".npy":
@@ -71,26 +71,22 @@ class FeatureFolder:
         self._arrays = self._name_arrays(videos, arguments)
 
     def _name_arrays(self, videos: Sequence[str], arguments: Sequence[str]) -> dict[str, Path]:
-        """Return each video's array: the one that it has, or else its path from a root folder.
+        """Name each video's array by its path from a given folder, or else by the file's name.
 
-        The roots of earlier arrays come first, then the folders that were given, and then the
-        common folder of the other videos.
+        Files whose names clash keep their subfolders. A video's existing array takes precedence,
+        unless the new name has more folders.
         """
-        used_roots = {
-            Path(*Path(owner).parts[: len(self.path.parts) - len(array.parts)])
-            for owner, (array, *_) in self._by_owner.items()
-        }
-        given_roots = {Path(absolute(path)) for path in arguments if Path(path).is_dir()}
+        roots = {Path(absolute(path)) for path in arguments if Path(path).is_dir()}
         paths = {video: Path(absolute(video)) for video in videos}
-        if loose := [path.parent for path in paths.values() if not _below(path, given_roots)]:
+        files, common = [path for path in paths.values() if not _below(path, roots)], set()
+        if len({_array_name(Path(file.name), file).casefold() for file in files}) < len(files):
             with suppress(ValueError):  # They are on several drives.
-                loose = [Path(os.path.commonpath(loose))]
+                common = {Path(os.path.commonpath(files))}
         arrays, owners = {}, dict[str, str]()
         for video, path in paths.items():
-            name = _below(path, used_roots) or _below(Path(self._locate(video)), used_roots)
-            name = name or _below(path, given_roots) or _below(path, {*loose}) or path
-            new = self.path / f"{name if path.is_dir() else name.with_suffix('')}.npy"
-            arrays[video] = next(iter(self._by_owner[self._locate(video)]), new)
+            name = _below(path, roots) or _below(path, common) or Path(path.name)
+            options = *self._by_owner[self._locate(video)], self.path / _array_name(name, path)
+            arrays[video] = max(options, key=lambda array: len(array.parts))
             # Some file systems ignore case.
             if (owner := owners.setdefault(str(arrays[video]).casefold(), video)) != video:
                 raise ConfigError(
@@ -176,10 +172,10 @@ class FeatureFolder:
         """Delete the arrays of replaced videos, which no other video has taken."""
         shutil.rmtree(self._replaced, ignore_errors=True)
 
-    def _set_aside(self, video: str) -> None:
+    def _set_aside(self, video: str, digest: str = "") -> None:
         """Keep a video's outdated arrays until the command ends, in case videos were swapped."""
         for array in {self._arrays[video], *self._by_owner.pop(self._locate(video), ())}:
-            if origin := origin_of(array):
+            if (origin := origin_of(array)) and not digest.startswith(origin["digest"]):
                 adopt_file(array, kept := self._replaced / _tag(array), origin)
                 self._by_digest[origin["digest"]].append(kept)
                 remove_file(array)
@@ -190,7 +186,7 @@ class FeatureFolder:
         return self._settings | version._asdict() | {"video": paths[0], "relative_video": paths[1]}
 
     def _publish(self, array: Path, video: str, version: Version) -> None:
-        self._set_aside(video)
+        self._set_aside(video, version.digest)
         adopt_file(array, path := self._arrays[video], self._origin(video, version))
         self._by_digest[version.digest].append(path)
         self._remove_parts(path)
@@ -223,6 +219,10 @@ class FeatureFolder:
         content = {"format": 0, **self._settings, **encoder.description.as_record()}
         content |= {"times": ROW_TIMES, "actionformer": {**loader, "file_ext": ".npy"}}
         return json.dumps(content, indent=2) + "\n"
+
+
+def _array_name(name: Path, video: Path) -> str:
+    return f"{name if video.is_dir() else name.with_suffix('')}.npy"
 
 
 def _tag(array: Path) -> str:

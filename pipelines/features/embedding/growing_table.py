@@ -3,8 +3,8 @@
 The folder `TABLE.parts/` has numbered tables of finished videos. For each unfinished recording, a
 subfolder has tables of its segments so far, each named by the index of its first row.
 
-Rows belong to a video's content. Those that lose their file go to `TABLE.replaced/` if they have a
-user's cells, and come back when that content is embedded again.
+Rows belong to a video's content. Those that lose their file go to `TABLE.replaced/` if the table
+has a user's columns, and come back when that content is embedded again.
 """
 
 import json
@@ -17,7 +17,6 @@ import uuid
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
-from itertools import chain
 from pathlib import Path
 from typing import Any, Self
 
@@ -30,7 +29,6 @@ from pipelines.features.embedding.table_store import (
     as_batch,
     as_path,
     as_text,
-    has_cells,
     has_embeddings,
     with_texts,
     write_batches,
@@ -48,7 +46,6 @@ from pipelines.io.atomic import (
 from pipelines.io.errors import PipelineError
 from pipelines.io.file_identity import digest_of, file_key
 from pipelines.io.progress import RESULTS_SAVED
-from pipelines.io.upgrade.video_versions import short_version
 from pipelines.io.written_files import check_output
 from pipelines.video.video_paths import locator
 from pipelines.video.video_versions import UNKNOWN, Version, is_replaced
@@ -56,14 +53,14 @@ from pipelines.video.video_versions import UNKNOWN, Version, is_replaced
 SAVE_SECONDS = 20.0
 # An index on disk, with an entry for each video: `stored` names its rows in the table number
 # `file`, and `name` is its path in the output. An entry without a `location` is only there to be
-# reused. `is_stray` marks a video that the table has left behind, and that this command didn't get.
-_TABLE = "CREATE TABLE videos (file, stored, digest, status, name, location, video_id, is_stray)"
+# reused.
+_TABLE = "CREATE TABLE videos (file, stored, digest, status, name, location, video_id)"
 _INDEXES = """
     CREATE INDEX by_digest ON videos (digest);
     CREATE INDEX by_file ON videos (file, stored, location);
     CREATE INDEX by_location ON videos (location);
 """
-_INSERT = "INSERT INTO videos VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
+_INSERT = "INSERT INTO videos VALUES (?, ?, ?, ?, ?, ?, ?)"
 
 log = logging.getLogger(__name__)
 
@@ -81,7 +78,7 @@ class GrowingTable:
         self._added: Fields = []
         self._unsaved: list[tuple[Embedding, Version]] = []
         self._saved_at, self._locate = time.monotonic(), locator()
-        self._is_changed = self._has_strays = self._keeps_all = self._is_writable = False
+        self._is_changed = self._keeps_all = self._is_writable = False
 
     def __enter__(self) -> Self:
         check_output(self.path, has_embeddings)
@@ -117,11 +114,8 @@ class GrowingTable:
         self._open(path, is_donor=True)
 
     def stored_version(self, video: str) -> Version:
-        location = [self._location(video)]
-        if self._has_strays:
-            self._index.execute("UPDATE videos SET is_stray = 0 WHERE location = ?", location)
         query = "SELECT DISTINCT digest, status FROM videos WHERE location = ?"
-        versions = self._index.execute(query, location).fetchall()
+        versions = self._index.execute(query, [self._location(video)]).fetchall()
         return Version(*versions[0]) if len(versions) == 1 else UNKNOWN
 
     def reuse(self, video: str, version: Version) -> bool:
@@ -137,21 +131,21 @@ class GrowingTable:
         if not (source := self._find_source(version)):
             return False
         self._release(location)
-        self._index.execute(_INSERT, [*source, *version, name, location, name, False])
+        self._index.execute(_INSERT, [*source, *version, name, location, name])
         self._is_changed = True
         return True
 
     def _find_source(self, version: Version) -> tuple[int, str] | None:
         """Return the rows of this content. A renamed video takes its own, with the user's cells."""
         query = """
-            SELECT DISTINCT file, stored, digest, status, name, location, is_stray FROM videos
-            WHERE digest = ? OR (digest = ? AND status GLOB ?) ORDER BY file DESC LIMIT 100
+            SELECT DISTINCT file, stored, digest, status, name, location FROM videos
+            WHERE digest = ? ORDER BY file DESC LIMIT 100
         """
-        entries = self._index.execute(query, [version.digest, *short_version(*version)]).fetchall()
-        for file, stored, digest, status, name, location, is_stray in entries:
+        entries = self._index.execute(query, [version.digest]).fetchall()
+        for file, stored, digest, status, name, location in entries:
             if file < entries[0][0]:  # The cells of an earlier table may be outdated.
                 break
-            is_gone = not location or is_stray or not Path(as_path(name)).exists()
+            is_gone = not location or not Path(as_path(name)).exists()
             if is_gone or is_replaced(as_path(name), Version(digest, status)):
                 query = "DELETE FROM videos WHERE file = ? AND stored = ? AND location IS ?"
                 self._index.execute(query, [file, stored, location])
@@ -220,11 +214,9 @@ class GrowingTable:
                 batch.filter([key in dropped for key in _row_keys(batch)])
                 for batch in table.batches(added=self._added)
             )
-            kept = (batch for batch in batches if self._keeps_all or has_cells(batch, self._added))
-            if first := next(filter(len, kept), None):
-                self._write(path := _next_file(self._replaced), chain([first], kept), self._added)
-                if self._added:
-                    log.warning(f"Your cells of videos that have changed are now in {path}")
+            self._write(path := _next_file(self._replaced), batches, self._added)
+            if self._added:
+                log.warning(f"The rows of videos that have changed, with your cells, are in {path}")
 
     def _remove_leftovers(self) -> None:
         """Remove what a killed command has left: half files, and segments of finished videos."""
@@ -256,7 +248,6 @@ class GrowingTable:
             self.request.check(output, table.description, table.request_values())
         self._tables.append(table)
         for batch in table.batches(["video_id"]):
-            self._has_strays |= (is_stray := table.paths.has_left_videos)
             columns = (batch[name].to_pylist() for name in (*Version._fields, "video", "video_id"))
             rows = dict(zip(_row_keys(batch), zip(*columns, strict=True), strict=True))
             entries = []
@@ -266,7 +257,7 @@ class GrowingTable:
                     self._release(location, but=digest)
                     # A command that was killed after its merge has left the part.
                     location = None if self.stored_version(name).digest else location
-                entries.append((file, stored, digest, status, name, location, video_id, is_stray))
+                entries.append((file, stored, digest, status, name, location, video_id))
             self._index.executemany(_INSERT, entries)
         return table
 

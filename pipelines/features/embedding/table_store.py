@@ -200,11 +200,6 @@ def _added_column(batch: Batch, field: pa.Field) -> pa.Array:
     return pa.nulls(len(batch), field.type)
 
 
-def has_cells(batch: Batch, added: Fields) -> bool:
-    """Return whether any row has a value in a user's columns."""
-    return any(_added_column(batch, field).null_count < len(batch) for field in added)
-
-
 def read_batches(path: Path, columns: Sequence[str] | None = None) -> Iterator[Batch]:
     """Read a Parquet file in flat memory, whatever the size of its row groups."""
     options = {"page_checksum_verification": True, "pre_buffer": False, "buffer_size": 2**20}
@@ -239,7 +234,7 @@ class FeatureTable:
         self._first = first.slice(0, 1).to_pylist()[0] if first else {}
         self.record: dict[str, Any] = self._parse(self._first[MODEL]) if first else {"model": ""}
         self.description = Description.of_record(self.record)
-        self.paths = PathReader(self._folder, self._sample_paths, not self._is_former)
+        self._paths = PathReader(self._folder, self._sample_paths)
 
     @property
     def is_outdated(self) -> bool:
@@ -288,8 +283,8 @@ class FeatureTable:
                 self._check_unedited(batch)
             folders = {*map(Path, batch[FOLDER].unique().to_pylist()), Path.cwd()}
             if len(folders if self._is_former else folders | {self._folder}) > 1:
-                stored = batch[FOLDER].to_pylist(), batch["video"].to_pylist()
-                batch = with_texts(batch, video=[*map(self.paths.read, *stored, strict=True)])
+                stored = (batch[name].to_pylist() for name in (FOLDER, "video", *Version._fields))
+                batch = with_texts(batch, video=[*map(self._paths.read, *stored, strict=True)])
             yield batch.drop_columns({FOLDER, MODEL, CHECK} & names)
 
     def path_of(self, video: str, version: Version = UNKNOWN) -> str:
@@ -323,7 +318,7 @@ class FeatureTable:
             if self._is_former and name in _PLAIN_NAMES:
                 return column.fill_null("")
             if column.null_count and name.startswith((PREFIX, "embedding")):
-                raise self._edited(source, "empty cells, as after an outer join; drop those rows")
+                raise self._edited(source, f"empty cells. {feature_tables.EMPTY_CELLS}")
             if column.null_count and name == "video":
                 raise self._edited(source, "empty cells")
             return column
@@ -377,8 +372,7 @@ class FeatureTable:
 
     def _sample_paths(self) -> Iterator[StoredPath]:
         for batch in self._read([FOLDER, "video", *_PLAIN_NAMES]):
-            indices = np.arange(0, len(batch), self.num_rows // NUM_SAMPLED + 1)
-            for row in batch.take(np.union1d(indices, [len(batch) - 1])).to_pylist():
+            for row in batch[:: self.num_rows // NUM_SAMPLED + 1].to_pylist():
                 yield row[FOLDER], as_path(row["video"]), Version(row["digest"], row["status"])
 
     def _advise_former_model(self) -> str:

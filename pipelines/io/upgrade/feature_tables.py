@@ -14,6 +14,10 @@ WAY_BACK = (
     "lost. Embed one video into one.parquet with the same MODEL and options. Then copy that column "
     'in pandas: table["{0}"] = pd.read_parquet("one.parquet")["{0}"][0]'
 )
+EMPTY_CELLS = (
+    "If you added a table of 0.17, convert that one with motion embed first, and concatenate "
+    "again. After an outer join, drop the rows without a vector"
+)
 
 
 def has_former_columns(columns: set[str]) -> bool:

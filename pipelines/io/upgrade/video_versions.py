@@ -27,10 +27,5 @@ def array_version(origin: Mapping[str, Any], array: Path, video: str) -> tuple[s
     return origin["digest"], _status(status) if is_older else ""
 
 
-def short_version(digest: str, status: str) -> tuple[str, str]:
-    """Return the digest that 0.16 gave a video, and a glob for its status."""
-    return digest[:16], f"{status.split(';')[0]};*"
-
-
 def _status(size_and_mtime: list[int]) -> str:
     return f"{' '.join(map(str, size_and_mtime))};"

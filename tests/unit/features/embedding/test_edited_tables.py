@@ -122,12 +122,13 @@ def test_random_actions_leave_a_fresh_table_with_the_users_cells(
         assert not embedded & {Path(video).read_text() for video, _ in computed}
         rows, table = pd.read_parquet(project / name), project / name
         videos = {os.path.relpath(path, table.parent): path for path in project.rglob("*.avi")}
-        # A video that was both renamed and replaced counts as deleted, and so keeps its rows.
+        # A video that was both renamed and replaced counts as deleted, and so keeps its rows. So
+        # does the original of a video that was renamed or replaced in a copy of the project.
         digests = {version_of(str(path)).digest for path in videos.values()}
-        if (
-            is_deleted := ~rows["video"].isin(videos) & ~rows["_motion_digest"].isin(digests)
-        ).any():
-            (rows := rows[~is_deleted]).to_parquet(table)
+        is_deleted = ~rows["_motion_digest"].isin(digests)
+        is_original = [(table.parent / video).exists() for video in rows["video"]]
+        if (is_extra := ~rows["video"].isin(videos) & (is_deleted | np.array(is_original))).any():
+            (rows := rows[~is_extra]).to_parquet(table)
         assert {*rows["video"]} == {*videos}
         for video, group in rows.sort_values("start").groupby("video"):
             vectors = vectors_of(videos[video], every)
@@ -229,7 +230,7 @@ def test_a_table_that_moves_alone_finds_its_videos_and_shares_rows_with_a_copy()
     shutil.copy(VIDEOS[0], "videos/copy.avi")
 
     assert found_videos(moved) == VIDEOS
-    assert embed("videos", moved) == []
+    assert embed("videos/copy.avi", moved) == []
     assert found_videos(moved) == [*VIDEOS, "videos/copy.avi"]
 
 
@@ -242,13 +243,33 @@ def test_a_moved_project_finds_the_videos_that_stayed(tmp_path):
     assert found_videos() == [(tmp_path / "data/c.avi").as_posix(), *VIDEOS]
 
 
-def test_a_copied_project_may_rename_all_its_videos():
+@pytest.mark.parametrize("is_first_copied", [False, True])
+def test_a_table_beside_other_videos_of_the_same_names_keeps_its_rows(is_first_copied):
     embed("videos", TABLE)
-    os.chdir(shutil.copytree(".", "../copy"))
-    Path("videos").rename("clips")
+    originals = [Path(video).resolve().as_posix() for video in VIDEOS]
+    os.chdir(shutil.copytree(".", "../other"))
+    for video in VIDEOS[is_first_copied:]:
+        write_video(video, 7, 3)
+    expected = [*originals[is_first_copied:], *VIDEOS[:is_first_copied]]
 
-    assert embed("clips", TABLE) == []
-    assert pd.read_parquet(TABLE)["video"].tolist() == ["clips/a.avi", "clips/b.avi"]
+    assert found_videos() == expected
+    embed("videos", TABLE)
+    assert len(pd.read_parquet(TABLE)) == 4 - is_first_copied
+
+
+@pytest.mark.parametrize("transfer", [shutil.move, shutil.copytree])
+@pytest.mark.parametrize("out", ["all.parquet", "out/all.parquet", "videos/all.parquet"])
+def test_a_table_that_was_saved_elsewhere_follows_its_project(out, transfer, tmp_path):
+    write_video("more/c.avi", 2)
+    embed("videos", f"out/{TABLE}")
+    embed("more", f"more/{TABLE}")
+    pd.concat(map(pd.read_parquet, [f"out/{TABLE}", f"more/{TABLE}"])).to_parquet(out)
+
+    os.chdir(transfer(Path.cwd(), tmp_path / "new"))
+
+    assert found_videos(out) == ["more/c.avi", *VIDEOS]
+    assert embed("videos more", out) == []
+    assert len(pd.read_parquet(out)) == 3
 
 
 def test_cells_wait_for_their_video_and_never_pass_to_its_namesake():
@@ -358,6 +379,15 @@ def test_a_table_of_0_17_without_metadata_is_repaired_as_its_refusal_says():
     assert hits() == before
     assert embed("videos", TABLE) == []
     assert [name for name in pd.read_parquet(TABLE) if name[0] != "_"][5:] == ["label"]
+
+
+def test_a_concatenated_table_of_0_17_gets_the_advice_to_convert_it():
+    write_table_of_0_17("old.parquet", VIDEOS[:1])
+    embed(VIDEOS[1], TABLE)
+    edit(lambda rows: pd.concat([rows, pd.read_parquet("old.parquet")]))
+
+    with pytest.raises(ConfigError, match=r"0\.17, convert"):
+        hits()
 
 
 def test_standardised_vectors_of_0_17_are_refused():

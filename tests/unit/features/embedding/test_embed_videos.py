@@ -245,17 +245,45 @@ def test_swapped_videos_swap_their_rows(out, every):
     assert not [*Path().rglob("*replaced")]
 
 
-@pytest.mark.parametrize("first", ["monday/day", "monday/day/d.avi", "monday"])
-def test_a_video_has_one_array_whichever_argument_finds_it(first):
-    write_video("monday/day/d.avi", 7)
-    embed(first, "arrays", 1)
-    (array,) = Path("arrays").rglob("d.npy")
-    write_video("monday/day/e.avi", 8)
+@pytest.mark.parametrize(
+    ("commands", "names"),
+    [
+        (["study", "study/1", "study/2/b.avi"], "1/a 1/cam 2/b 2/cam"),
+        (["study/1/a.avi", "study/2/b.avi", "study"], "1/a 1/cam 2/b 2/cam a b"),
+        (["study/1/a.avi", "study/1/a.avi study/2/b.avi"], "a b"),
+        (["linked", "linked study/2"], "b cam day/a day/cam"),
+    ],
+)
+def test_given_folders_name_new_arrays_and_existing_ones_stay(commands, names):
+    for seed, name in enumerate(["1/a", "1/cam", "2/b", "2/cam"]):
+        write_video(f"study/{name}.avi", seed)
+    Path("linked").mkdir()
+    Path("linked/day").symlink_to("../study/1")
 
-    for argument in ("monday/day/e.avi", "monday", "monday/day", "."):
-        embed(argument, "arrays", 1)
+    computed = [row for paths in commands for row in embed(paths, "arrays", 1)]
 
-    assert sorted(Path("arrays").rglob("[de].npy")) == [array, array.with_stem("e")]
+    assert {*Path().rglob("*.npy")} == {Path(f"arrays/{name}.npy") for name in names.split()}
+    assert len(computed) == len({Path(video).resolve() for video, _ in computed})
+
+
+def test_a_replaced_video_leaves_no_outdated_array():
+    embed("monday/a.avi", "arrays", 1)
+    embed(".", "arrays", 1)
+    write_video("monday/a.avi", 9)
+
+    embed("monday", "arrays", 1)
+
+    assert [*Path().rglob("a.npy")] == [Path("arrays/monday/a.npy")]
+    assert_fresh("arrays", 1)
+
+
+def test_an_emptied_array_is_embedded_again():
+    embed("monday tuesday", "arrays", 1)
+    Path("arrays/a.npy").write_bytes(b"")
+
+    embed("monday", "arrays", 1)
+
+    assert_fresh("arrays", 1)
 
 
 def test_listed_videos_keep_their_folders():
@@ -295,7 +323,7 @@ def test_arrays_stay_inside_their_folder_and_follow_a_conversion(monkeypatch):
     assert len(np.load("arrays/a.npy")) == 2
 
 
-def test_a_table_of_0_16_is_reused_after_a_renaming():
+def test_a_table_of_0_16_is_reused():
     a = "monday/a.avi"
     cells = {"video_id": [a], "video": [a], "predicted": [""], "probabilities": [[1.0]]}
     cells |= dict.fromkeys(["start", "end"], pa.nulls(1, pa.float64()))
@@ -308,7 +336,6 @@ def test_a_table_of_0_16_is_reused_after_a_renaming():
     ).rankings
 
     assert [hit.video for hit in hits] == [a]
-    Path(a).rename("monday/renamed.avi")
     assert embed("monday tuesday", TABLE) == [("monday/b.avi", 0), ("tuesday/c.avi", 0)]
     assert_fresh(TABLE, None)
     assert "predicted" not in pd.read_parquet(TABLE)

@@ -1,7 +1,7 @@
 """Decoding with FFmpeg: the frames that a player would show, numbered as in the video's index."""
 
 import hashlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from contextlib import closing, suppress
 from functools import cached_property
 from itertools import chain, islice
@@ -16,18 +16,21 @@ from pipelines.io.file_identity import with_clock
 from pipelines.video.demuxing import COMPLETE_SHARE, Demuxer
 from pipelines.video.index_cache import cached_index
 from pipelines.video.picture import NumberedFrame, Orientation, displayed_size, orientation_of
-from pipelines.video.skipped_packets import has_skipped_packets
+from pipelines.video.skipped_packets import find_skips
 from pipelines.video.video_index import MAX_REORDERED_FRAMES, VideoIndex
 
 if TYPE_CHECKING:
     from pipelines.video.demuxing import Packet
+
+# With B-frames, the gaps of a skip are up to this many frames from it.
+SKIP_STEPS = range(-8, 9)
 
 
 class VideoContainer(Demuxer):
     """An open video file. Starting a new iterator over its frames invalidates earlier ones."""
 
     _num_lost = 0  # Packets that could not be decoded.
-    _has_skipped = False  # Whether `restored` has found that the demuxer skips damage.
+    _near_skips: Container[int] = ()  # The frames around the skips that `restored` has found.
     # The first decoded frame's time or number, which is subtracted from those of all frames.
     _origin: float | None = None
 
@@ -95,23 +98,29 @@ class VideoContainer(Demuxer):
 
         Only damage counts as a loss, not a pause or a frame that is coded as unchanged.
         """
-        index, previous = self.index, None
-        has_gap = bool((np.diff(index.times) > 1.5 / index.fps).any())
-        self._has_skipped = has_gap and self._has_skipped_packets()
+        index, skips = self.index, self._find_skips()
+        self._near_skips = {number + step for number in skips for step in SKIP_STEPS}
+        previous, shift = None, 0.0
         for number, frame in frames:
-            if previous and (self._has_skipped or self._num_lost):
-                times = [*map(index.seconds_of, range(previous[0], number + 1))]
-                if self._has_skipped:  # The index lacks the lost frames.
-                    num_steps = max(1, round((times[-1] - times[0]) * index.fps))
-                    times = np.linspace(times[0], times[-1], num_steps + 1).tolist()
-                yield from ((seconds, -1, previous[1]) for seconds in times[1:-1])
-            previous = number, frame
-            yield index.seconds_of(number), number, frame
+            first = previous[1] + 1 if previous else 0
+            shift += sum(skips.get(n, 0) for n in range(first, number + 1)) / index.fps
+            seconds = index.seconds_of(number) + shift
+            if previous and (self._num_lost or number in self._near_skips):
+                num_steps = number - previous[1]
+                if number in self._near_skips:  # The index lacks the lost frames.
+                    num_steps = max(1, round((seconds - previous[0]) * index.fps))
+                for time in np.linspace(previous[0], seconds, num_steps + 1)[1:-1].tolist():
+                    yield time, -1, previous[2]
+            yield (previous := (seconds, number, frame))
 
-    def _has_skipped_packets(self) -> bool:
-        with closing(Demuxer(self._path)) as video, suppress(av.FFmpegError, IndexError):
-            return has_skipped_packets(video._container)
-        return False
+    def _find_skips(self) -> dict[int, int]:
+        """Return `find_skips` by frame number, if the format or a gap in the times allows any."""
+        index, skips = self.index, dict[int, int]()
+        if self._is_avi or (np.diff(index.times) > 1.5 / index.fps).any():
+            with closing(Demuxer(self._path)) as video, suppress(av.FFmpegError, IndexError):
+                for count, num_frames in find_skips(video._container, video._stream):
+                    skips[int(index.numbers[count])] = num_frames
+        return skips
 
     def frames(self, first: int = 0) -> Iterator[NumberedFrame]:
         """Yield the frames from a keyframe at or before number `first`, except corrupt ones."""
@@ -205,7 +214,7 @@ class VideoContainer(Demuxer):
                     continue
                 # After damage, a frame may come too late, and would displace all later ones.
                 if (
-                    (self._has_skipped or count in damaged)
+                    (number in self._near_skips or count in damaged)
                     and listed is not None
                     and listed <= number
                 ):

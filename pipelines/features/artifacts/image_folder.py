@@ -135,6 +135,7 @@ class ImageFolder:
             prefix: self._keep_or_remove_others(prefix, video_ids, selected, settings)
             for prefix in self._prefixes
         }
+        # The frames come last, since they show whether the others are outdated.
         for prefix in sorted({*chain(*PREFIXES.values())} - {*self._prefixes}):
             self._remove_replaced(prefix, store, video_ids, digests)
         for video, video_id in counted(video_ids.items(), len(video_ids), "unpack images"):
@@ -191,9 +192,11 @@ class ImageFolder:
             log.info("%s was replaced, so its %s images were removed", record.video, prefix)
 
     def _has_other_frames(self, store: ImageStore, video_id: str, video: str) -> bool:
-        if "img" not in self._prefixes or not (path := self._record_path(video, "img")).exists():
+        if not (path := self._record_path(video, "img")).exists():
             return False
-        former, new = _read_record(path).series, store.series(video_id, "img")
+        former, new = _read_record(path).series, store.series(video_id, self._prefixes[0])
+        if new.prefix != "img":  # Edges end with the last frame.
+            return new.first_number + len(new.checksums) != 1 + len(former.checksums)
         return former.format == new.format and former != new
 
     def _write_series(

@@ -46,8 +46,12 @@ class MotionSource(FrameSource):
 
     def open(self, path: Path, part_seconds: float | None = None) -> VideoReader:
         reader = open_motion(path, self._size, part_seconds)
-        if part_seconds:
-            warn_of_few_frames(path, reader, part_seconds)
+        if part_seconds and are_few_frames(reader.recorded_fps, part_seconds):
+            log.warning(
+                f"{path}: expected {LEAST_FRAMES} frames or more to measure motion, found "
+                f"{part_seconds:.2g} seconds with {reader.recorded_fps:.3g} frames per second; "
+                "the result is unreliable"
+            )
         return reader
 
     def stream(self, reader: VideoReader, seconds: float) -> Iterator[tuple[float, FrameMotion]]:
@@ -95,12 +99,3 @@ class AppearanceSource(FrameSource):
     def window_features(self, part: Part) -> NDArray[np.float16]:
         """Return a window's features (P, D), like `AppearanceEncoder.encode`."""
         return np.concatenate(spread(part.frames, NUM_FRAMES))
-
-
-def warn_of_few_frames(path: Path, reader: VideoReader, seconds: float) -> None:
-    if are_few_frames(reader.recorded_fps, seconds):
-        length = f"{seconds:.2g} seconds with {reader.recorded_fps:.3g} frames per second"
-        log.warning(
-            f"{path}: expected {LEAST_FRAMES} frames or more to measure motion, found {length}; "
-            "the result is unreliable"
-        )

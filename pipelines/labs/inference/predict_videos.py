@@ -7,7 +7,7 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from pipelines.features.descriptors.motion_volume import LEAST_FRAMES
+from pipelines.features.descriptors.motion_volume import are_few_frames
 from pipelines.features.embedding.table_store import (
     FeatureTable,
     as_batch,
@@ -158,7 +158,8 @@ def main(args: PredictVideos) -> None:
             {video.video_id: video.features for video in read_features(*files)}
             for files in (args.features, args.looks)[: len(model.members)]
         ]
-        long_enough = {video.video_id for video in videos if video.num_frames >= LEAST_FRAMES}
+        # The model decides itself whether it can classify a brief video.
+        long_enough = {v.video_id for v in videos if not are_few_frames(v.fps, v.duration_seconds)}
         for video_id in long_enough.intersection(*stored):
             features = [member_features[video_id] for member_features in stored]
             predictions[video_id] = model.of_features(paths[video_id], *features)

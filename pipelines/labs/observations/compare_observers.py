@@ -305,7 +305,10 @@ def _check_common_classes(
         {name for _, sides in recordings for part in sides[index] for name in part.behaviours}
         for index in (0, 1)
     )
-    if first and second and first.isdisjoint(second_classes) and second.isdisjoint(first_classes):
+    is_shared = first_classes & {*map(behaviour_of, second)} or second_classes & {
+        *map(behaviour_of, first)
+    }
+    if first and second and first.isdisjoint(second) and not is_shared:
         raise DatasetError(
             f"expected a class in common in {files}, found {listed(sorted(first), 3)} against "
             f"{listed(sorted(second), 3)}. {advice}"

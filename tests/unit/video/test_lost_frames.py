@@ -35,7 +35,7 @@ def read(path, target_fps=None):
         return np.array([frame[:16].mean() for frame in reader.with_repeats()]), reader.repeated
 
 
-@pytest.mark.parametrize("suffix", [".mp4", ".mkv", ".ts"])
+@pytest.mark.parametrize("suffix", [".mp4", ".mkv", ".ts", ".avi"])
 @pytest.mark.parametrize("step", [1, 2])
 def test_frames_after_damage_keep_their_numbers(tmp_path, suffix, step):
     content = bytearray((path := write_video(tmp_path / f"a{suffix}")).read_bytes())
@@ -60,3 +60,13 @@ def test_a_pause_is_no_loss(tmp_path, suffix):
 
     np.testing.assert_allclose(levels, slots, atol=2)
     assert repeated == []
+
+
+def test_joined_streams_are_not_damaged(tmp_path):
+    slots = [*range(21), *range(50, 54)]
+    path = write_video(tmp_path / "a.ts", slots)
+    path.write_bytes(path.read_bytes() * 2)
+
+    levels, repeated = read(path)
+
+    assert (len(levels), repeated) == (2 * len(slots), [])

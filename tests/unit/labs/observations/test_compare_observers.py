@@ -76,6 +76,15 @@ def test_files_about_other_recordings_are_refused(tmp_path):
         read_pairs(*sources(first, table(tmp_path / "second.csv", "c.avi,2,4,wave,")))
 
 
+def test_labels_with_modifiers_have_their_behaviour_in_common(tmp_path):
+    first = table(tmp_path / "first.csv", "day.avi,1,3,groom|face,")
+    write_clip(tmp_path / "day.avi", "down", seconds=4)
+
+    for label in "groom|face", "groom|body":
+        second = table(tmp_path / "second.csv", f"day.avi,1,2,{label},")
+        assert len(read_pairs(*sources(first, second)).pairs) == 1
+
+
 def test_a_misspelt_subject_is_refused_but_not_one_without_events(tmp_path):
     first = table(tmp_path / "first.csv", "day.avi,1,3,wave,hen", "day.avi,1,3,wave,cock")
     rows = "day.avi,1,3,wave,hen", "day.avi,1,3,wave,cok"

@@ -81,7 +81,7 @@ export function redo(draft) {
   if (!lastUndone) return notify(draft, "There is nothing to redo.");
   const { number, removed, added } = lastUndone;
   replaceRows(draft, number, removed, added);
-  draft.lastEdit = lastUndone;
+  draft.lastEdit = { ...lastUndone, previous: draft.lastEdit };
   draft.undone = draft.undone.slice(0, -1);
   draft.selected = undefined;
   openRecording(draft, number);

@@ -71,15 +71,16 @@ export class Page {
     const classes = await this.saver.afterEdits(() => saved(path, request));
     if (!classes) return this.#apply("setClasses", [...this.state.classes]);
     const hasNewMarks = path === "absent" || classes.length !== this.state.classes.length;
-    if (hasNewMarks) await this.#readEntries();
+    if (hasNewMarks) await this.#readEntries(true);
     this.#apply("setClasses", classes, message);
   }
 
-  async #readEntries() {
+  // With other classes, no mark in the history is right any more.
+  async #readEntries(hasNewMarks) {
     const recordings = await this.saver.afterEdits(() => answered("recordings"));
     if (!recordings) return;
-    this.saver.takeVersions(recordings);
-    this.#apply("setEntries", recordings);
+    const isChanged = this.saver.takeVersions(recordings).map((isNew) => isNew || hasNewMarks);
+    this.#apply("setEntries", recordings, isChanged);
   }
 
   // Show the edits of other programs and tabs.
@@ -87,7 +88,7 @@ export class Page {
     if (!(await this.saver.isOutdated(async () => (await requestJson("versions")).json))) return;
     await this.#enqueue(async () => {
       const classes = await answered("classes");
-      await this.#readEntries();
+      await this.#readEntries(classes?.length !== this.state.classes.length);
       if (classes) this.#apply("setClasses", classes, "The table was changed elsewhere.");
     });
   }

@@ -318,20 +318,24 @@ function setClasses(draft, classes, message) {
   );
 }
 
-// Take the rows whose marks the server has rewritten. Undo would restore their former classes.
-function setEntries(draft, recordings) {
-  draft.recordings = draft.recordings.map((recording, number) => ({
-    ...recording,
-    table: indexTable(recordings[number].entries, recording.table.misses, draft.isReview),
-  }));
+// Take the server's rows where `isChanged` says so. Undo would restore the former rows there.
+function setEntries(draft, recordings, isChanged) {
+  draft.recordings = draft.recordings.map((recording, number) => {
+    if (!isChanged[number]) return recording;
+    const table = indexTable(recordings[number].entries, recording.table.misses, draft.isReview);
+    return { ...recording, table };
+  });
   // A class is often added for the selected event.
   const { selected } = draft;
   const { events, openMisses } = recordingOf(draft).table;
   draft.selected = [...events, ...openMisses].find((event) =>
     ["start", "end", "label", "subject"].every((field) => event[field] === selected?.[field]),
   );
-  draft.lastEdit = undefined;
-  draft.undone = [];
+  const keep = (edit) =>
+    edit &&
+    (isChanged[edit.number] ? keep(edit.previous) : { ...edit, previous: keep(edit.previous) });
+  draft.lastEdit = keep(draft.lastEdit);
+  draft.undone = draft.undone.filter(({ number }) => !isChanged[number]);
 }
 
 function setSubject(draft, subject) {

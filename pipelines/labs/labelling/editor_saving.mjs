@@ -21,8 +21,11 @@ export class Saver {
     return this.numUnsaved || this.#server.saves.numPending ? "Saving…" : "Saved";
   }
 
+  // Return whether each recording has changed.
   takeVersions(recordings) {
+    const before = this.#versions;
     this.#versions = recordings.map(({ version }) => version);
+    return this.#versions.map((version, number) => version !== before?.[number]);
   }
 
   // Return whether `readVersions` shows an edit that this tab has not made.

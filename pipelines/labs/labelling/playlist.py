@@ -11,22 +11,15 @@ from typing import NamedTuple
 from pipelines.features.descriptors.motion_volume import are_few_frames
 from pipelines.io.csv_rows import TABLE_ENDINGS, beginning_of, has_columns
 from pipelines.io.errors import RECORDING_ERRORS, ConfigError
-from pipelines.io.system import relative
 from pipelines.labs.annotations.assumptions import warn_of_assumptions
 from pipelines.labs.annotations.columns import EVENT_COLUMNS, event_columns
 from pipelines.labs.annotations.observation import StudyRecording
 from pipelines.labs.annotations.observed_file import Miss
 from pipelines.labs.datasets.csv_adapter import annotated, table_path
-from pipelines.labs.studies.annotation_files import IGNORE, USUAL_TABLE
+from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.studies.copied_rows import list_copied_rows
 from pipelines.labs.studies.event_labels import EventTable, is_blank_clip_table
-from pipelines.labs.studies.study_file import (
-    ALWAYS_VALID,
-    OpenQuestionsError,
-    Question,
-    StudyFile,
-    store_answers,
-)
+from pipelines.labs.studies.study_file import OpenQuestionsError, StudyFile, store_answers
 from pipelines.labs.studies.study_scope import (
     NOT_ANNOTATED,
     find_tables_above,
@@ -121,29 +114,20 @@ def open_annotations(path: Path, options: CsvOptions) -> Playlist:
         else:
             items.append(PlaylistItem(video, table, seconds=seconds))
             opened.append(recording)
+    answers.check_answered()
     if not items:
         raise problems[0]
     for problem in dict.fromkeys(map(str, problems)):
         log.warning("Left out: %s", problem)
     warn_of_assumptions([*dataset.assumptions, *review_times(opened, root)])
     states = {event.label for event in events if event.end > event.start}
-    known = _list_known_answers(items, answers, is_usual, is_new=not dataset.recordings)
-    before_edit = partial(store_answers, answers.path, known) if known else None
-    return Playlist(items, sorted(classes), sorted(classes - states), before_edit=before_edit)
-
-
-def _list_known_answers(
-    items: Sequence[PlaylistItem], answers: StudyFile, is_usual: bool, is_new: bool
-) -> dict[Question, str]:
-    table = items[0].table.path
-    if not (is_usual or table.exists() or is_below(table, answers.folder)):
-        # A table that begins here, outside the study, is no part of it.
-        question = Question("files", relative(table, answers.folder), "")
-        return {question: f"{IGNORE} @ {ALWAYS_VALID}"}
-    if is_usual and is_new and len(items) > 1:
-        # In a study that begins here, a video without rows is one that nobody has annotated yet.
-        return {make_video_question(item.path, answers): NOT_ANNOTATED for item in items}
-    return {}
+    playlist = Playlist(items, sorted(classes), sorted(classes - states))
+    if dataset.recordings or not is_usual or len(items) == 1:
+        return playlist
+    # In a study that begins here, a video without rows is one that nobody has annotated yet.
+    questions = (make_video_question(item.path, answers) for item in items)
+    unannotated = dict.fromkeys(questions, NOT_ANNOTATED)
+    return playlist._replace(before_edit=partial(store_answers, answers.path, unannotated))
 
 
 def _measure_length(video: Path) -> float:

@@ -20,7 +20,7 @@ from pipelines.labs.annotations.observed_table import (
 )
 from pipelines.labs.annotations.timed_events import Event
 from pipelines.labs.observations.scored_recording import ScoredRecording
-from pipelines.labs.studies.sources import describe_coding
+from pipelines.labs.studies.sources import list_class_keys
 from pipelines.labs.studies.study_file import Question, StudyFile
 from pipelines.labs.studies.study_recordings import NOT_OBSERVED, ZERO
 
@@ -163,7 +163,7 @@ def add_subjects(
         if answers and coded and not zeros:
             for animal in sorted(watched - coded - stated - {""}):
                 question = make_animal_question(animal, observation.video, answers)
-                if answers.ask(question._replace(facts=(*describe_coding([observation]),))) != ZERO:
+                if answers.ask(question._replace(facts=list_class_keys([observation]))) != ZERO:
                     watched = watched - {animal}
         return observation._replace(subjects=tuple(sorted(watched)), has_guessed_subjects=True)
 

@@ -66,16 +66,9 @@ def ask_about_file(
     is_needed: bool = True,
     choices: tuple[str, ...] = (READ, IGNORE),
 ) -> str:
-    name = answers.name(file)
-    # A file that is read may change, since the other rules then apply to its rows.
-    facts = () if answers.get("files", name) == READ else (digest_recording(file),)
-    return answers.ask(Question("files", name, text, choices, facts=facts), is_needed)
-
-
-def _is_ignored(file: Path, answers: StudyFile) -> bool:
-    if answers.get("files", answers.name(file)) in ("", READ, SKIP_UNREADABLE):
-        return False
-    return ask_about_file(file, "Are these files part of the study?", answers) != READ
+    # `read` and `ignore` state a file's role, which an edit doesn't change.
+    facts = (digest_recording(file),) if SKIP_UNREADABLE in choices else ()
+    return answers.ask(Question("files", answers.name(file), text, choices, facts=facts), is_needed)
 
 
 def read_files(
@@ -96,7 +89,7 @@ def read_files(
         text = f"{problem}\nCorrect that, or skip the file if it has no events of the study."
         ask_about_file(file, text, answers, not is_training, choices=(SKIP_UNREADABLE,))
 
-    for file in (path for path in paths if not _is_ignored(path, answers)):
+    for file in (path for path in paths if answers.get("files", answers.name(path)) != IGNORE):
         try:
             if is_training and is_answers_table(file):
                 continue

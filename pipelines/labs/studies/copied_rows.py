@@ -48,7 +48,8 @@ def list_copied_rows(
     if any(part.counts_frames for part in parts):
         parts = convert_frames(parts, video, [])
     foreign = [part for part in parts if not is_same_entry(part.file, table.path)]
-    limited = limit_to_marks(parts, classes, lambda: (seconds, 1.0), answers, is_needed=False)
+    as_read = recording.observations
+    limited = limit_to_marks(parts, classes, lambda: (seconds, 1.0), answers, False, as_read)
     if is_by_participant(foreign):  # The file still says which participant has which tier.
         limited = [part._replace(subjects=()) for part in limited]
     observed = tabulate_observed(

@@ -58,21 +58,34 @@ def limit_to_marks(
     measure: Callable[[], tuple[float, float]],
     answers: StudyFile,
     is_needed: bool,
+    as_read: Observations = (),
 ) -> list[Observation]:
     """Limit a recording's observations to the marks of each coding pass and subject.
 
     If an event or an animal is outside the marks, ask; without an answer the whole video counts.
     `classes` are those of the whole study. `measure` returns the recording's length, and one
-    second, in the unit of the events.
+    second, in the unit of the events. Give `as_read` if their times have been converted.
     """
     if not any(list_marks(part) for part in observations if not part.is_explicit):
         return [*observations]
     whole, marked = ([*_limit(observations, classes, measure, only)] for only in (False, True))
+    if whole == marked:
+        return whole
     text = "These videos have marks, but an event or an animal outside them. What was observed?"
     video, choices = observations[0].video, ("whole_video", "only_marks")
-    rows = tuple(part.digest for part in observations)
-    question = Question("outside_marks", answers.name(video), text, choices, video, rows)
-    return marked if answers.ask(question, is_needed and whole != marked) == choices[1] else whole
+    facts = (str(sorted({*_list_marks_and_outside(as_read or observations)})),)
+    question = Question("outside_marks", answers.name(video), text, choices, video, facts)
+    return marked if answers.ask(question, is_needed) == choices[1] else whole
+
+
+def _list_marks_and_outside(observations: Observations) -> Iterator[str]:
+    for part in (part for part in observations if not part.is_explicit):
+        marks = [e for other in _list_pass(part, observations) for e in other.events if is_mark(e)]
+        for event in part.events:
+            spans = merged(mark for mark in marks if mark.subject in ("", event.subject))
+            is_outside = event.label != NOTHING and not within([event], spans, is_closed=True)
+            if is_outside or is_mark(event):
+                yield f"{event.start:.3f} {event.end:.3f} {is_outside}"
 
 
 def _limit(

@@ -72,10 +72,8 @@ def is_chosen(source: Observation, other: Observation, answers: StudyFile) -> bo
     return answers.get(*question[:2]) == names[0]
 
 
-def describe_coding(sources: Observations) -> set[tuple[str, str]]:
-    """Return the sources and classes that an answer about missing events depends on."""
-    series = {("source", source.series) for source in sources if not source.replaces}
-    return series | {("class", class_key(c)) for source in sources for c in source.coded_behaviours}
+def list_class_keys(sources: Observations) -> tuple[str, ...]:
+    return (*{class_key(label) for source in sources for label in source.coded_behaviours},)
 
 
 def drop_replaced(
@@ -189,15 +187,19 @@ def combine_sources(
     questions = {(i, j): _make_question(filled[i], filled[j], answers) for i, j in pairs}
     counted = dict(enumerate(filled))
     for (i, j), (question, names) in questions.items():
-        if (answer := answers.ask(question, is_needed=False)) in names and {i, j} <= {*counted}:
+        # A rejected source returns only by an answer. Others are added unless they conflict.
+        was_rejected = bool(answers.list_earlier(question) - {ADD})
+        answer = answers.ask(question._replace(lasting="" if was_rejected else ADD), was_rejected)
+        if answer in names and {i, j} <= {*counted}:
             used, unused = (i, j) if answer == names[0] else (j, i)
             del counted[used if is_selected(filled[unused]) > is_selected(filled[used]) else unused]
     for (i, j), (question, _) in questions.items():
         if not {i, j} <= {*counted}:
             continue
         repeated = _find_repeated(filled[i], filled[j], classes)
-        if repeated is None:
+        if repeated is None or _nearly_coincide(filled[i], filled[j], repeated):
             answers.ask(question)
+        if repeated is None:
             tolerance = _find_tolerance(filled[i], filled[j])
             repeated = {e for e in filled[i].events if _has_twin(e, filled[j].events, tolerance)}
         rest = [e for e in counted[i].events if e not in repeated or e.label == NOTHING]
@@ -218,11 +220,7 @@ def _make_question(
     )
     if first.file == second.file:
         text += f" A budget or comparison can also select {option('observations')}."
-    changed = [
-        source
-        for table, source in ((first, second), (second, first))
-        if name_source(source, table.file.parent) in table.replaces
-    ]
+    changed = _list_changed(first, second)
     if changed or names[0] == names[1]:
         names = [name_source(source, answers.folder) for source in (first, second)]
     item = " + ".join(sorted(names))
@@ -237,9 +235,12 @@ def _make_question(
         item += " (overlapping bouts)"
         text = "These added sources have overlapping bouts in some videos. Which counts there?"
     # Whether modifiers are counted apart doesn't change which source is right.
-    rows = sorted(digest_source(s, False) if s.has_modifiers else s.digest for s in (first, second))
-    choices = ADD, *sorted(names)
-    return Question("several_sources", item, text, choices, first.video, (str(rows),)), names
+    rows = [digest_source(s, False) if s.has_modifiers else s.digest for s in (first, second)]
+    choices, facts = (ADD, *sorted(names)), (str(sorted(rows)),)
+    question = Question("several_sources", item, text, choices, first.video, facts)
+    pattern = *list_class_keys([first, second]), first.coded_subjects == second.coded_subjects
+    remark = f"{item}, as for {answers.name(first.video)}"
+    return question._replace(pattern=pattern, remark=remark), names
 
 
 def _may_be_addition(first: Observation, second: Observation) -> bool:
@@ -296,7 +297,7 @@ def _find_repeated(
 ) -> set[Event] | None:
     """Return the events of `first` that `second` repeats; None if they differ where both looked."""
     pair, markers = (first, second), find_markers(first, second)
-    if _is_outdated_copy(first, second) or _is_outdated_copy(second, first):
+    if _list_changed(*pair):
         return None
     animals = list_animals(first) & list_animals(second)
     are_named = list_animals(first) and list_animals(second)
@@ -315,11 +316,16 @@ def _find_repeated(
             if not _are_equal(sides, POINT_SECONDS if is_focal else _find_tolerance(*pair)):
                 return None
             repeated.update(sides[0])
-    return None if _nearly_coincide(first, second, repeated) else repeated
+    return repeated
 
 
-def _is_outdated_copy(source: Observation, other: Observation) -> bool:
-    return name_source(other, source.file.parent) in source.replaces
+def _list_changed(*pair: Observation) -> list[Observation]:
+    """Return the source of which the other is an outdated copy, if any."""
+    return [
+        source
+        for table, source in permutations(pair)
+        if name_source(source, table.file.parent) in table.replaces
+    ]
 
 
 def _nearly_coincide(first: Observation, second: Observation, repeated: set[Event]) -> bool:

@@ -66,7 +66,6 @@ from pipelines.labs.studies.study_scope import (
     add_unannotated,
     ask_if_replaced,
     drop_named,
-    drop_originals,
     find_contradicted,
     find_namesakes,
     find_recut,
@@ -270,23 +269,20 @@ def _assemble(
         ask_if_replaced(source.path, observations, answers, source.other_side)
     unnamed = {*map(Path, contradicted)}
     if not compared or _owns_answers(source, answers, compared):
-        others = _list_unnamed(source, observations, matches, readings, answers)
-        unnamed |= drop_originals(others, paths.values(), assumptions)
+        unnamed |= _list_unnamed(source, observations, matches, readings, answers)
     paths |= {path.as_posix(): path for path in unnamed}
     # A file may be empty only in the selected tiers.
     asks_about_templates = is_budget or (
         (source.is_fully_marked or not source.dataset) and not source.selection.tiers
     )
-    observations = [
-        *add_unannotated(
-            observations, unnamed, answers, is_budget, asks_about_templates, assumptions
-        )
-    ]
 
     def is_selected(part: Observation) -> bool:
         return part.file in inside and not is_below(part.video, source.path)
 
-    recordings = combine_files(observations, paths, answers, is_selected, assumptions)
+    completed = add_unannotated(
+        observations, unnamed, answers, is_budget, asks_about_templates, is_selected, assumptions
+    )
+    recordings = combine_files([*completed], paths, answers, is_selected, assumptions)
     assumptions += complete_classes(recordings.values(), answers, is_budget)
     skipped = _list_skipped(inside, recordings)
     return Study(

@@ -14,6 +14,7 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import cache, partial
+from itertools import chain
 from pathlib import Path
 from textwrap import indent
 from typing import NamedTuple
@@ -44,8 +45,7 @@ MIN_UNITS = 5
 # An answer to `independent` names the columns of animals that it divides, so it hides no new one.
 IGNORING = " ignoring "
 _HEADER = "# Your answers about this study's files. Delete one to be asked again.\n"
-ALWAYS_VALID = "always"  # The scope of an answer that no change outdates.
-_SCOPED = re.compile(rf"(.*) @((?: [0-9a-f]{{8}}| {ALWAYS_VALID})+)")
+_SCOPED = re.compile(r"(.*) @((?: [0-9a-f]{8})+)")
 
 
 class Question(NamedTuple):
@@ -55,9 +55,11 @@ class Question(NamedTuple):
     choices: tuple[str, ...] = ()  # Empty if any text is an answer.
     video: str = ""  # The recording concerned: a command that leaves it out doesn't ask.
     facts: tuple[object, ...] = ()  # The sources, classes, animals or rows that it is about.
+    context: tuple[object, ...] = ()  # Facts that are stored too, but only others depend on.
+    pattern: tuple[object, ...] = ()  # What a new video must share for the answer to cover it.
     lasting: str = ""  # A choice that stays right if the facts change.
     default: str = ""  # An outdated answer.
-    remark: str = ""  # Why a stored answer was not used.
+    remark: str = ""  # The item with its video, or with why a stored answer was not used.
 
 
 class _Answer(NamedTuple):
@@ -141,7 +143,7 @@ class StudyFile:
         return answers[-1].text if (answers := self._answers.get((key, item))) else ""
 
     def ask(self, question: Question, is_needed: bool = True) -> str:
-        """Return the latest answer that holds. Without one return "", and note the question."""
+        """Return the latest answer that holds, or "". An outdated one is always asked again."""
         latest, choices = self.get(question.key, question.item), question.choices
         if not latest:
             if item := self._spellings.get((question.key, _simplify(question.item))):
@@ -155,25 +157,37 @@ class StudyFile:
         elif answer := self._find_valid(question):
             return answer
         else:
-            remark = f"{question.item}: the study has changed since you answered {latest}"
-            question = question._replace(default=latest, remark=remark)
+            remark = f"{question.remark or question.item}: changed since you answered {latest}"
+            question, is_needed = question._replace(default=latest, remark=remark), True
         if is_needed:
             self.questions.append(question)
         return ""
 
+    def list_earlier(self, question: Question) -> set[str]:
+        """Return all answers that chose from the same choices for this video, under any item."""
+        digest = self._digest_case(question)
+        return {one.text for one in chain(*self._answers.values()) if digest in one.scope}
+
+    def _digest_case(self, question: Question) -> str:
+        return _digest([self.name(question.video), question.choices])
+
     def _find_valid(self, question: Question) -> str:
-        answers = self._answers[question[:2]]
+        answers, pattern = self._answers[question[:2]], {*map(_digest, question.pattern)}
         content = self._digest_video(Path(question.video)) if question.video else ""
         facts = question.facts + ("video",) * bool(content and not question.facts)
-        scope = {digest_of(ascii([content, fact]).encode())[:8] for fact in facts}
-        if not answers[-1].scope:
-            self._new_scopes[question[:2]] |= scope
-            return answers[-1].text
+        scope = {_digest([content, fact]) for fact in facts}
+        scope |= {*pattern, self._digest_case(question)} if pattern else set()
+        latest = answers[-1]
+        is_like_others = pattern and pattern <= latest.scope and not self.list_earlier(question)
+        if not latest.scope or is_like_others:
+            context = {_digest([content, fact]) for fact in question.context}
+            self._new_scopes[question[:2]] |= scope | context
+            return latest.text
         # An earlier answer may still hold, such as the one for another observer's file.
         for text, stored, _ in reversed(answers):
-            if stored and (scope <= stored or ALWAYS_VALID in stored):
+            if stored and scope <= stored:
                 return text if text in question.choices or not question.choices else ""
-        return question.lasting if {one.text for one in answers} == {question.lasting} else ""
+        return question.lasting if latest.text == question.lasting else ""
 
     def _write_scopes(self, path: Path) -> None:
         """Write the scope behind each answer that had none. The rest of the file stays as it is."""
@@ -188,15 +202,12 @@ class StudyFile:
                 text = text[: span.start] + quoted + text[span.stop :]
         rewrite_file(path, text.encode(encoding))
 
-    def store_scopes(self) -> None:
+    def check_answered(self, videos: Container[str] | None = None) -> None:
+        """Store new scopes. Raise the open questions, or only those about some `videos`."""
         for path in self.paths if any(self._new_scopes.values()) else ():
             with suppress(OSError, PipelineError):  # The study may be read-only.
                 update_file(path, partial(self._write_scopes, path))
         self._new_scopes.clear()
-
-    def check_answered(self, videos: Container[str] | None = None) -> None:
-        """Raise the open questions, or only those that matter for some `videos`."""
-        self.store_scopes()
         if questions := [
             q for q in self.questions if videos is None or q.video in videos or not q.video
         ]:
@@ -254,6 +265,10 @@ def _read_answers(path: Path) -> Answers:
             span = slice(answer.start_mark.index, answer.end_mark.index)
             answers[key.value, item.value].append(_Answer(text, {*scope.split()}, span))
     return answers
+
+
+def _digest(fact: object) -> str:
+    return digest_of(ascii(fact).encode())[:8]
 
 
 def _simplify(text: str) -> str:

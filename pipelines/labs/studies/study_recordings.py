@@ -33,10 +33,10 @@ from pipelines.labs.studies.review_rounds import drop_earlier_rounds
 from pipelines.labs.studies.sources import (
     SeriesClasses,
     combine_sources,
-    describe_coding,
     drop_replaced,
     find_markers,
     list_animals,
+    list_class_keys,
     list_classes,
 )
 from pipelines.labs.studies.study_file import Question, StudyFile
@@ -257,9 +257,9 @@ def _ask_about_class(
     where: str, label: str, parts: Observations, answers: StudyFile, is_needed: bool
 ) -> str:
     text = "These lack the tier, column or file of a class. Is it zero there, or not observed?"
-    item, facts = f"{label} in {where}", (*describe_coding(parts),)
-    question = Question("without_events", item, text, (ZERO, NOT_OBSERVED), parts[0].video, facts)
-    return answers.ask(question, is_needed)
+    item, pattern = f"{label} in {where}", (label, *list_class_keys(parts))
+    question = Question("without_events", item, text, (ZERO, NOT_OBSERVED), parts[0].video)
+    return answers.ask(question._replace(pattern=pattern), is_needed)
 
 
 def complete_classes(

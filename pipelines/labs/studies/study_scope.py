@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
-from itertools import chain, takewhile
+from itertools import takewhile
 from os.path import isdir, isfile
 from pathlib import Path, PurePosixPath
 
@@ -14,7 +14,7 @@ from pipelines.io.system import absolute
 from pipelines.labs.annotations.assumptions import Assumption
 from pipelines.labs.annotations.event_files import FORMATS
 from pipelines.labs.annotations.intervals import ALWAYS
-from pipelines.labs.annotations.observation import Observation, Readings, companions
+from pipelines.labs.annotations.observation import Observation, Readings
 from pipelines.labs.annotations.observed_file import (
     digest_recording,
     read_digests,
@@ -30,7 +30,7 @@ from pipelines.labs.studies.annotation_files import (
     list_files,
     read_files,
 )
-from pipelines.labs.studies.sources import FRAME_SECONDS, describe_coding
+from pipelines.labs.studies.sources import list_class_keys
 from pipelines.labs.studies.study_file import STUDY_FILE, Question, StudyFile
 from pipelines.labs.studies.study_videos import Mention, RecordingIndex, VideoMatcher, locate
 from pipelines.labs.tracks.recording_times import recording_length
@@ -221,18 +221,20 @@ def add_unannotated(
     answers: StudyFile,
     is_needed: bool,
     asks_about_templates: bool,
+    is_selected: Callable[[Observation], bool],
     assumptions: list[Assumption],
 ) -> Iterator[Observation]:
     """Ask about `videos`, which no file names, and about ELAN templates that nobody filled in."""
     coded = {part.video for part in observations if part.events or not _may_be_template(part)}
     blank = {part.video for part in observations} - coded
     left_out, annotated = set(), [part for part in observations if not part.is_detected]
-    # A video without events gets zeros for all classes, and for the animals of a single group.
-    groups = {*map(frozenset, companions(part.coded_subjects for part in annotated).values())}
-    facts = (*describe_coding(annotated), *(chain(*groups) if len(groups) == 1 else ()))
+    # The answer gives zeros to all classes. One observer's files alone get none from another's.
+    facts = *list_class_keys(annotated), *{part.series for part in annotated if is_selected(part)}
+    context = (*{part.series for part in annotated},)
     for video in sorted({*blank, *(path.as_posix() for path in videos)}):
         is_asked = asks_about_templates if video in blank else is_needed
-        answer = answers.ask(make_video_question(video, answers)._replace(facts=facts), is_asked)
+        question = make_video_question(video, answers)._replace(facts=facts, context=context)
+        answer = answers.ask(question, is_asked)
         if answer == NO_EVENTS:
             file = answers.paths[-1]
             yield Observation(video, [Event(*ALWAYS, NOTHING)], file=file, series=file.name)
@@ -252,24 +254,6 @@ def list_videos(folder: Path, is_recursive: bool) -> Iterator[Path]:
     files = takewhile(lambda file: is_recursive or "/" not in file.path, find_video_files(folder))
     index = RecordingIndex(folder, [file.path for file in files if file.is_usable])
     return (folder / path for path in index.paths)
-
-
-def drop_originals(
-    videos: set[Path], annotated: Collection[Path], assumptions: list[Assumption]
-) -> set[Path]:
-    """Drop raw/a.mov if mp4/a.mp4 is annotated and as long, and nothing in raw/ is annotated."""
-    folders, by_stem = {locate(path).parent for path in annotated}, {p.stem: p for p in annotated}
-    text = "taken for the original of the annotated video of the same name and length"
-    for video in sorted(videos):
-        twin = by_stem.get(video.stem, video)
-        if twin.suffix.lower() != video.suffix.lower() and locate(video).parent not in folders:
-            from pipelines.labs.tracks.recording_times import recording_length  # slow to load
-
-            with suppress(*RECORDING_ERRORS):
-                if abs(recording_length(video)[0] - recording_length(twin)[0]) < FRAME_SECONDS:
-                    assumptions.append(Assumption("video", text, video.as_posix()))
-                    videos = videos - {video}
-    return videos
 
 
 def drop_named(videos: Iterable[Path], names: Sequence[Path]) -> set[Path]:

@@ -132,6 +132,7 @@ def place_on_timeline(
     >>> [event[:2] for event in placed.events]
     [(8, 10), (70, 72)]
     """
+    as_read = observations
     if observations and (first := observations[0]).counts_frames:
         if not (duration and duration.path):
             raise DatasetError(
@@ -140,7 +141,7 @@ def place_on_timeline(
             )
         observations = convert_frames(observations, duration.path, assumptions)
     placed, length = [], duration.seconds if duration else math.inf
-    marked = limit_to_marks(observations, classes, lambda: (length, 1.0), answers, is_needed=True)
+    marked = limit_to_marks(observations, classes, lambda: (length, 1.0), answers, True, as_read)
     if marked != [*observations]:
         text = "only its marks count. If you annotated more, mark it"
         assumptions.append(Assumption("time", text, duration.name if duration else marked[0].video))
@@ -241,6 +242,5 @@ def review_times(recordings: Iterable[StudyRecording], folder: Path) -> list[Ass
                 place_on_timeline(recording.observations, duration, assumptions, answers)
             except DatasetError as error:
                 assumptions.append(Assumption("time", str(error)))
-    answers.store_scopes()
     check_player_times(reviewed)
     return assumptions

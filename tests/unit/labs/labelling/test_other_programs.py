@@ -10,6 +10,7 @@ from pipelines import time_budget
 from pipelines.labs.labelling.label_clips import GivenLabel, Labelling, label_handlers
 from pipelines.labs.labelling.labelled_clips import ClipFolder
 from tests.annotation_files import write_eaf
+from tests.answers import answered
 from tests.editor import EditorPage
 from tests.searches import motion
 from tests.unit.labs.labelling.conftest import write_clip
@@ -101,6 +102,20 @@ def test_the_editor_follows_the_table_and_keeping_it_can_be_undone(label):
     assert totals() == {"sit": 4, "dig": 1}
 
 
+def test_an_edit_elsewhere_clears_only_its_recordings_history(label):
+    write_clip(Path("lab/b.avi"), "up", 22)
+    TABLE.write_text(f"{HEADER}\na.avi,1,3,sit\nb.avi,1,3,sit\n")
+    page = label()
+    add_bout(page, "sit", 5, 6)
+
+    for number, video in (1, "b.avi"), (0, "a.avi"):
+        TABLE.write_text(f"{TABLE.read_text()}{video},9,10,sit\n")
+        events = f"editor.state.recordings[{number}].table.events"
+        page.tab.wait_for_function(f"() => {events}.some((event) => event.start === 9)")
+        page.press("Control+z" if number else "Control+Shift+z")
+        assert (5, 6, "sit") not in shown(page)
+
+
 @pytest.mark.parametrize(("older_end", "is_ticked"), [(17, True), (18, False)])
 def test_a_bout_with_another_start_is_one_choice(label, older_end, is_ticked):
     TABLE.write_text(f"{HEADER}\na.avi,15,17,sit\n")
@@ -144,8 +159,8 @@ def test_a_second_observers_table_leaves_the_first_alone(label):
     TABLE.symlink_to("../shared.csv")
     for start in (5, 10):
         add_bout(label("--table ben.csv --blind"), "sit", start, start + 1)
+        assert answered(totals, "ignore") == {"sit": 2}
         assert shown(label()) == [(1, 3, "sit")]
-        assert totals() == {"sit": 2}
     assert time_budget("ben.csv")["total"].tolist() == [2]
 
 

@@ -36,6 +36,10 @@ def replace_video(name, step=1):
     write_film(Path(f"lab/{name}.avi"), [grey + step for grey in greys(40)[::-1]], fps=2)
 
 
+def train():
+    return {Path(one.path).stem: one for one in annotated_recordings(CsvOptions(root="lab"))}
+
+
 class Ledger:
     """What was really observed. `main` has the true bouts, and `rival` a second opinion on them."""
 
@@ -167,16 +171,110 @@ def test_an_edit_of_another_video_asks_nothing():
     assert budget() == {"a ann groom": 3, "b ann groom": 0, "c ann groom": 8}
 
 
-def test_an_ignored_file_is_asked_about_once_it_changes():
-    write("events.csv", "a 1 3 groom")
-    write("old.csv", "a 1 4 groom")
-    ANSWERS.write_text("files: {old.csv: ignore}")
-    assert budget() == {"a groom": 2}
-    write("old.csv", "a 7 9 rear")
+@pytest.mark.parametrize("name", ["annotations.csv", "events.csv"])
+def test_training_keeps_to_the_marks_or_asks(name):
+    write(name, "a 0 6 nothing", "a 1 3 groom", "a 10 12 groom")
+    answered(budget, "only_marks")
+    observed = train()["a"].observed
+
+    edit(added=[(4, 5, "groom")])
+    assert observed is not None
+    assert train()["a"].observed == observed
+    assert budget() == {"a groom": 3}
+
+    edit(added=[(15, 16, "groom")])
+    assert keys(train) == ["outside_marks"]
+
+
+def test_training_keeps_a_video_without_events_or_asks():
+    add_video("b")
+    write("a.csv", "a 1 3 groom")
+    answered(budget, "no_events")
+
+    edit()
+    write("c.csv", "c 1 3 groom")
+    add_video("c")
+    assert train()["b"].marked
+
+    edit(added=[(5, 6, "rear")])
+    assert keys(train) == ["videos_without_annotations"]
+    answered(train, "not_annotated")
+    edit(added=[(8, 9, "dig")])
+    assert not train()["b"].marked
+
+
+def test_no_events_holds_for_a_subfolder_but_not_for_a_later_observer():
+    Path("lab/a.avi").unlink()
+    for name in ("cage1/a", "cage1/b", "cage2/c"):
+        add_video(name)
+    write("events.csv", "cage1/a.avi 1 3 groom ann", "cage2/c.avi 1 3 groom bo")
+    answered(budget, "no_events")
+    assert budget("lab/cage1")["b ann groom"] == budget("lab/events.csv")["b groom"] == 0
+
+    write("ben.csv", "cage1/a.avi 1 4 groom ann", "cage2/c.avi 1 3 groom bo")
+    assert keys(lambda: budget("lab/ben.csv")) == ["videos_without_annotations"]
+
+
+def test_added_passes_count_their_common_marker_once():
+    write("first.csv", "a 5 5 start", "a 10 15 run")
+    write("second.csv", "a 5.3 5.3 start", "a 10.2 15.3 call")
+    assert keys() == ["several_sources"]
+    assert answered(lambda: budget(column="events"), "add")["a start"] == 1
+
+
+@pytest.mark.parametrize("row", ["a 1 12 groom bo", "a 1 9 groom ann"])
+def test_a_rejected_source_returns_only_by_an_answer(row):
+    write("first.csv", "a 1 9 groom ann")
+    write("second.csv", "a 1 9 groom bo")
+    answered(budget, "second.csv")
+    write("second.csv", row)
+    assert keys() == keys(train) == ["several_sources"]
+    assert answered(budget, "add")["a ann groom"] == 8
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "answer"),
+    [("1 9 groom", "2 9 groom", "anna/*.csv"), ("1 9 huddle ann", "1 9.5 huddle bo", "add")],
+)
+def test_a_choice_of_sources_covers_new_videos_until_they_differ(first, second, answer):
+    def code(video, *more):
+        add_video(video)
+        write(f"anna/{video}.csv", f"{video} {first}")
+        write(f"ben/{video}.csv", *(f"{video} {row}" for row in (second, *more)))
+
+    code("a")
+    answered(budget, answer)
+    code("b")
+    assert train()["b"].events == train()["a"].events
+
+    for video, row in ("b", second.replace(" 9", " 19")), ("c", "12 13 rear"):
+        code("b")
+        code(video, row)
+        (question,) = list_questions(train)
+        assert f"{video}.avi" in question.remark
+
+
+def test_a_table_outside_the_study_is_asked_about_once():
+    options = CsvOptions(root="lab", annotations=str(Path("labels.csv").absolute()))
+    playlist = open_annotations(Path("lab"), options)
+    (item,) = playlist.items
+    assert not playlist.before_edit
+    item.table.edit(item.path, [], [Entry(1, 4, "groom")])
     assert keys() == ["files"]
-    answered(budget, "read")
-    write("old.csv", "a 7 10 rear")
-    assert budget() == {"a groom": 2, "a rear": 3}
+
+    write("events.csv", "a 1 3 groom")
+    answered(budget, "ignore")
+    item.table.edit(item.path, [], [Entry(7, 9, "groom")])
+    assert len(train()["a"].events) == 1
+
+
+def test_an_ignored_file_may_change():
+    write("events.csv", "a 1 3 groom")
+    write("ben.csv", "a 1 4 groom")
+    ANSWERS.write_text("files: {ben.csv: ignore}")
+    assert budget() == {"a groom": 2}
+    write("ben.csv", "a 7 9 rear")
+    assert budget() == {"a groom": 2}
 
 
 @pytest.mark.parametrize("line", ["b.avi: No events", "b.avi: <no_events>", r".\b.avi: no_events"])
@@ -187,7 +285,7 @@ def test_a_nearly_right_answer_is_named(line):
     (question,) = list_questions(budget)
     assert any(f"`{part}`" in question.remark for part in line.split(": "))
     if line.startswith("b"):
-        assert keys(lambda: annotated_recordings(CsvOptions(root="lab"))) == [question.key]
+        assert keys(train) == [question.key]
 
 
 def test_answers_in_another_encoding_are_refused():
@@ -250,17 +348,14 @@ def test_a_second_camera_is_not_asked_about(program):
     assert {name.split()[0] for name in budget()} == {"a"}
 
 
-@pytest.mark.parametrize(
-    ("name", "num_frames", "is_asked"),
-    [("a.mov", 40, False), ("a.mov", 30, True), ("a.avi", 40, True)],
-)
-def test_only_another_format_of_the_same_length_is_an_original(name, num_frames, is_asked):
+def test_a_video_of_the_same_name_and_length_is_not_taken_for_an_original():
     Path("lab/a.avi").unlink()
-    add_video("converted/a")
-    Path("lab/raw").mkdir()
-    write_film(Path("lab/raw", name), greys(num_frames, step=1), fps=2)
-    write("events.csv", "converted/a.avi 1 3 groom")
-    assert keys() == ["videos_without_annotations"] if is_asked else budget() == {"a groom": 2}
+    add_video("day1/a")
+    Path("lab/day2").mkdir()
+    write_film(Path("lab/day2/a.mov"), greys(40, step=1), fps=2)
+    write("events.csv", "day1/a.avi 1 3 groom")
+    answered(budget, "no_events")
+    assert time_budget("lab")["total"].tolist() == [2, 0]
 
 
 @pytest.mark.parametrize(

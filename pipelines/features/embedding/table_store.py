@@ -287,10 +287,6 @@ class FeatureTable:
                 batch = with_texts(batch, video=[*map(self._paths.read, *stored, strict=True)])
             yield batch.drop_columns({FOLDER, MODEL, CHECK} & names)
 
-    def path_of(self, video: str, version: Version = UNKNOWN) -> str:
-        """Return the path of a row of `batches`, which is valid in the working directory."""
-        return video
-
     def _read(self, names: Sequence[str], added: Fields = ()) -> Iterator[Batch]:
         """Yield our columns with our types, also from a table of an earlier release."""
         sources = {

@@ -112,5 +112,5 @@ def _list_rows(table: FeatureTable) -> Iterator[tuple[str, str, Version]]:
             )
         for row in batch.to_pylist():
             version = Version(row["digest"], row["status"])
-            path = as_path(table.path_of(row["video"], version))
+            path = as_path(row["video"])
             yield as_text(locate(path)), path, version

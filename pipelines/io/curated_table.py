@@ -36,11 +36,18 @@ def is_kept(table: Path, row: CsvRow) -> bool:
 
 
 def locate(table: Path, row: CsvRow) -> str:
-    """Return a video's path from here. That in its cell starts in the table's folder, or here."""
+    """Return a video's path from here. Its cell starts in the table's folder, or else here."""
     if not (cell := row.values["video"]):
         raise DatasetError(f"{table} line {row.line}: expected a path in column video")
-    beside = table.parent / cell
-    return slashed(beside if beside.exists() else Path(cell))
+    if Path(cell).is_absolute():
+        return slashed(cell)
+    beside = relative(table.parent.resolve() / cell)
+    return slashed(cell) if Path(cell).exists() and not Path(beside).exists() else beside
+
+
+def cell_of(table: Path, video: str) -> str:
+    """Return a video's path from the table's folder; an absolute one stays."""
+    return video if Path(video).is_absolute() else relative(video, table.parent.resolve())
 
 
 def kept_videos(table: Path, roles: Collection[str] = ()) -> list[str]:

@@ -194,6 +194,7 @@ class _Footage(NamedTuple):
 
 class _Search:
     def __init__(self, clips: Sequence[_Footage], only_copies: bool, motion_suffices: bool) -> None:
+        self._needs_same_motion = not (only_copies or motion_suffices)  # There are look-alikes.
         self._clips, self._only_copies, self._motion_suffices = clips, only_copies, motion_suffices
         self._index = ClipIndex([clip.thumbnails for clip in clips], only_copies)
         self._ids = np.array([clip.file.video_id for clip in clips])
@@ -250,6 +251,7 @@ class _Search:
             return False
         # A mirrored copy has no ties among its fellow trials, yet resembles each of them mirrored.
         is_tied = match.num_ties >= NUM_CANDIDATES or (self._only_copies and video.is_mirrored)
+        is_tied |= self._needs_same_motion and not has_same_motion
         if verdict == Verdict.ALTERED and (is_tied or not has_complex_motion(clip.thumbnails)):
             return False
         if verdict in (Verdict.SAME, Verdict.DIFFERENT):

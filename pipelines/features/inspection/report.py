@@ -16,7 +16,7 @@ from pipelines.features.reports.clips import encoded, rendered
 from pipelines.features.reports.short_paths import SharedPaths
 from pipelines.io.atomic import check_unedited, check_writable
 from pipelines.io.csv_rows import Form, beginning_of, csv_bytes, has_columns
-from pipelines.io.curated_table import KEEP, SPLIT, YES, lower_case
+from pipelines.io.curated_table import KEEP, SPLIT, YES, cell_of, lower_case
 from pipelines.io.errors import plural
 from pipelines.io.progress import reported
 from pipelines.io.written_files import check_output, check_replaceable, write_files
@@ -44,7 +44,7 @@ def write_outputs(
     """Write the page, and the table in the `form` that it had when it was read."""
     cells, table = dataset.astype(str).where(dataset.notna(), ""), page.with_suffix(".csv")
     for column in ("video", "duplicate_of", "part_of"):
-        cells[column] = [path and path_cell(path) for path in cells[column]]
+        cells[column] = [path and path_cell(cell_of(table, path)) for path in cells[column]]
     rows = (dict(zip(cells.columns, row, strict=True)) for row in cells.to_numpy())
     check_outputs(page)  # Hours may have passed since the first check.
     if form.digest:

@@ -33,9 +33,11 @@ from pipelines.labs.annotations.annotation_table import (
     roles_of,
 )
 from pipelines.labs.datasets.class_folders import clips_in_folders
+from pipelines.labs.datasets.clip_columns import animals
 from pipelines.labs.datasets.csv_adapter import annotated_recordings, table_path
 from pipelines.labs.datasets.folds import draw_roles
 from pipelines.labs.datasets.scene_groups import infer_groups, named_group, scene_of
+from pipelines.labs.datasets.table_draft import units_of
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.related_videos import Relations, merge_sets
 from pipelines.video.video_paths import locator
@@ -84,40 +86,62 @@ def curate(
 ) -> tuple[Rows, dict[str, Any]]:
     """Return each video's cells of the dataset and of the user, and the table's sidecar record."""
     keys = {video: key_of(path, video) for video in is_usable}
-    rows, proposed = _read_labels([*keys], options), {**earlier.proposed}
+    (rows, same_unit), proposed = _read_labels([*keys], options), {**earlier.proposed}
     for video, key in keys.items():
         stored = earlier.rows.get(key, {})
         rows[video] |= {name: text for name, text in stored.items() if text or name != KEEP}
         if key in proposed or KEEP not in rows[video]:
             rows[video][KEEP] = proposed[key] = YES if is_usable[video] else NO
-    for same in relations.copies:  # The best file may be outside the class folders.
-        if len(labels := {rows[video]["label"] for video in same} - {""}) == 1:
-            for video in (video for video in same if keys[video] not in earlier.rows):
-                rows[video]["label"] = min(labels)
+    for same in relations.copies:
+        old = [video for video in same if keys[video] in earlier.rows]
+        added = [video for video in same if video not in old]
+        _share_label(rows, old, added)
+        if any(rows[video][KEEP] == NO and keys[video] not in proposed for video in old):
+            for video in added:  # The user has dropped this footage.
+                rows[video][KEEP] = NO
+                proposed.pop(keys[video], None)
     new = {video for video in keys if "group" not in earlier.rows.get(keys[video], {})}
-    units, sets = _group(rows, new, relations.linked(), options)
+    units, sets = _group(rows, new, [*relations.linked(), *same_unit], options)
     _split(rows, units, sets, options)
     written = {keys[video]: row for video, row in rows.items()}
     absent = {key: row for key, row in earlier.rows.items() if key not in written}
     return rows, {"rows": written, "absent": absent, "proposed": proposed}
 
 
-def _read_labels(videos: Sequence[str], options: CsvOptions) -> Rows:
-    """Return the labels, groups and stored split that `motion train` would read."""
-    root = Path(options.root)
+def _share_label(rows: Rows, old: Sequence[str], added: Sequence[str]) -> None:
+    """Give `added` copies one label, since the best file may be outside the class folders."""
+    labels = {rows[video]["label"] for video in old if rows[video]["label"]}
+    labels = labels or {rows[video]["label"] for video in added} - {""}
+    if added and len(labels) > 1:
+        log.warning(f"Copies in several classes get no label: {listed([*old, *added], 3)}")
+    for video in added:
+        rows[video]["label"] = min(labels) if len(labels) == 1 else ""
+
+
+def _read_labels(videos: Sequence[str], options: CsvOptions) -> tuple[Rows, list[list[str]]]:
+    """Return the cells that `motion train` would read, and the videos of each subject."""
+    root, table = Path(options.root), None
     clips = {video: relative(video, root) for video in videos}
     present = [clip for clip in clips.values() if (root / clip).exists()]
     rows = clips_in_folders(root, present, options).rows if present else {}
     if table_path(root, options).is_file() and not annotated_recordings(options):
-        rows = read_annotations(root, table_path(root, options), {*present}).by_clip()
+        table = read_annotations(root, table_path(root, options), {*present})
+        rows = table.by_clip()
     has_classes = len({row["label"] for row in rows.values()} - {""}) > 1
-    return {
-        video: {"label": row.get("label", "") * has_classes, "group": named_group(rows, clip)}
-        | ({SPLIT: role} if (role := row.get(SPLIT) or row.get(ROLE)) in SIDES else {})
-        if (row := rows.get(clip))
-        else {"label": "", "group": ""}
-        for video, clip in clips.items()
-    }
+    subjects, units = animals(table, options)[1] if table else {}, units_of(table, rows, options)
+    cells, by_unit = Rows(), defaultdict(list)
+    for video, clip in clips.items():
+        cells[video] = {"label": "", "group": ""}
+        if row := rows.get(clip):
+            cells[video]["label"] = row.get("label", "") * has_classes
+            cells[video]["group"] = named_group(rows, clip) or subjects.get(clip, "")
+            if (role := row.get(SPLIT) or row.get(ROLE)) in SIDES:
+                cells[video][SPLIT] = role
+        for heading, texts in units.items():
+            if text := texts.get(clip):
+                cells[video][heading.casefold()] = text
+                by_unit[heading, text].append(video)
+    return cells, [*by_unit.values()]
 
 
 def _group(

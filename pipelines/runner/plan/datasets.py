@@ -14,6 +14,7 @@ from functools import cache, partial
 from pathlib import Path
 from typing import NamedTuple
 
+from pipelines.io.curated_table import is_curated
 from pipelines.io.errors import ConfigError, DatasetError, PipelineError, listed, not_among
 from pipelines.io.file_identity import file_state
 from pipelines.io.progress import reported
@@ -198,7 +199,7 @@ def _review_times(dataset: str, options: CsvOptions) -> list[Assumption]:
 def _describe_listing(dataset: str, entry: Section, listing: Listing) -> Iterator[str]:
     twins = [problem.detail for problem in listing.problems if problem.kind == "duplicate"]
     if entry["adapter"] == "csv":
-        yield from _describe_table(listing)
+        yield from _describe_table(listing, Path(entry["root"], entry.get("annotations", "")))
     elif entry["adapter"] == "kinetics" and (unlisted := describe_unlisted(listing)):
         yield unlisted
     elif entry["adapter"] == "folder" and twins:
@@ -207,8 +208,9 @@ def _describe_listing(dataset: str, entry: Section, listing: Listing) -> Iterato
         yield remark
 
 
-def _describe_table(listing: Listing) -> Iterator[str]:
-    if unused := [problem.video_id for problem in listing.problems if problem.kind == "unlisted"]:
+def _describe_table(listing: Listing, table: Path) -> Iterator[str]:
+    unused = [problem.video_id for problem in listing.problems if problem.kind == "unlisted"]
+    if unused and not is_curated(table):  # That table drops videos on purpose.
         yield (
             f"skipping videos without a row, label or split in the table: {listed(unused, 5)}. "
             "To use one, give it a row with its class, and train or test as its role. A clip that "

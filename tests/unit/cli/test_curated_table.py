@@ -108,6 +108,27 @@ def test_edits_outlast_inspections_and_a_copy_across_the_split_is_not_trained_on
     assert "4.avi" in TABLE.read_text("utf-8-sig")
 
 
+@pytest.mark.slow
+def test_a_table_elsewhere_keeps_its_subjects_together_and_its_edits(monkeypatch):
+    rows = [(f"{seed}.avi", "ab"[seed % 2], f"mouse{seed // 2}") for seed in range(10)]
+    for seed, (name, *_) in enumerate(rows):
+        write(Path("clips", name), footage(seed, 1, seed))
+    pd.DataFrame(rows, columns=["video", "label", "subject"]).to_csv(
+        "clips/annotations.csv", index=False
+    )
+    Path("out").mkdir()
+    inspect_videos("clips", "out/inspect.html")
+    monkeypatch.chdir("out")
+    edit(lambda cells: cells.drop("../clips/3.avi"))
+    shutil.copy("../clips/3.avi", "../clips/x.avi")
+
+    table = inspect_videos("../clips").set_index("video")
+
+    assert table.index[table["keep"] == "no"].tolist() == ["../clips/3.avi", "../clips/x.avi"]
+    assert table[table["subject"] != ""].groupby("subject")["split1"].nunique().max() == 1
+    assert {*table["split1"]} == {"train", "test"}
+
+
 @pytest.mark.parametrize("seed", range(10))
 def test_any_dialect_gives_the_kept_videos(seed):
     rng = random.Random(seed)

@@ -103,7 +103,7 @@ class VideoContainer(Demuxer):
         previous, shift = None, 0.0
         for number, frame in frames:
             first = previous[1] + 1 if previous else 0
-            shift += sum(skips.get(n, 0) for n in range(first, number + 1)) / index.fps
+            shift += sum(skips.get(n, 0) for n in range(first, number + 1))
             seconds = index.seconds_of(number) + shift
             if previous and (self._num_lost or number in self._near_skips):
                 num_steps = number - previous[1]
@@ -113,13 +113,15 @@ class VideoContainer(Demuxer):
                     yield time, -1, previous[2]
             yield (previous := (seconds, number, frame))
 
-    def _find_skips(self) -> dict[int, int]:
-        """Return `find_skips` by frame number, if the format or a gap in the times allows any."""
-        index, skips = self.index, dict[int, int]()
+    def _find_skips(self) -> dict[int, float]:
+        """Return `find_skips` in seconds by frame number; without a gap, only an AVI has any."""
+        index, skips = self.index, dict[int, float]()
         if self._is_avi or (np.diff(index.times) > 1.5 / index.fps).any():
             with closing(Demuxer(self._path)) as video, suppress(av.FFmpegError, IndexError):
-                for count, num_frames in find_skips(video._container, video._stream):
-                    skips[int(index.numbers[count])] = num_frames
+                for count, num_ticks in find_skips(video._container, video._stream):
+                    skips[int(index.numbers[count])] = float(
+                        num_ticks * (video._stream.time_base or 0)
+                    )
         return skips
 
     def frames(self, first: int = 0) -> Iterator[NumberedFrame]:

@@ -11,9 +11,10 @@ AVI_HEADER_BYTES = 8
 
 
 def find_skips(container: InputContainer, video: av.VideoStream) -> Iterator[tuple[int, int]]:
-    """Yield the index of each video packet that follows skipped data, and a number of frames.
+    """Yield the index of each video packet that follows skipped data, and a number of ticks.
 
-    That number is the loss that the timestamps don't show. Elsewhere a loss looks like a pause.
+    These, in the time base, are the loss that the timestamps don't show. Other losses look like
+    pauses.
     """
     name = container.format.name
     if name == "avi":

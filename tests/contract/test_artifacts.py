@@ -35,7 +35,7 @@ from pipelines.features.trajectories.fit_encoder import read_encoder
 from pipelines.features.trajectories.sample_descriptors import read_sample
 from pipelines.features.trajectories.track_trajectories import TRACK_INDEX_SCHEMA, TrackReader
 from pipelines.features.trajectories.tracks import TrackBatch
-from pipelines.io.errors import ContractError, PipelineError
+from pipelines.io.errors import ConfigError, ContractError, PipelineError
 from pipelines.io.features_store import read_features
 from pipelines.io.hdf5 import open_checked, read_text
 from pipelines.io.parquet import read_rows, read_table
@@ -157,6 +157,7 @@ READERS: dict[str, Callable[[Path], object]] = {
     "row runs": lambda path: read_table(path, ROW_RUNS_SCHEMA, "a rule"),
     "runs": lambda path: read_table(path, RUNS_SCHEMA, "a rule"),
 }
+EDITABLE = ("results", "embeddings")  # Users may edit these tables, so a fault is theirs to undo.
 
 
 def made(produced: Path, file: File) -> Path:
@@ -337,7 +338,8 @@ def test_another_version_is_refused(copied, file):
         table = pq.read_table(path)
         pq.write_table(table.rename_columns([f"{n}_2" for n in table.column_names]), path)
 
-    with pytest.raises(ContractError if path.suffix == ".parquet" else NewerFormatError):
+    error = ContractError if path.suffix == ".parquet" else NewerFormatError
+    with pytest.raises(ConfigError if file.artifact in EDITABLE else error):
         READERS[file.artifact](path)
 
 
@@ -346,9 +348,12 @@ def test_another_column_type_is_refused(copied, file):
     path = copied(file)
     table = pq.read_table(path)
     changed = pa.array([0] * len(table), pa.int8())
-    pq.write_table(table.set_column(0, table.column_names[0], changed), path)
+    index = table.column_names.index("embedding") if file.artifact in EDITABLE else 0
+    pq.write_table(table.set_column(index, table.column_names[index], changed), path)
 
-    with pytest.raises(ContractError, match="expected"):
+    with pytest.raises(
+        ConfigError if file.artifact in EDITABLE else ContractError, match="expected"
+    ):
         READERS[file.artifact](path)
 
 

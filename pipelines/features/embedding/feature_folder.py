@@ -73,7 +73,7 @@ class FeatureFolder:
     def _name_arrays(self, videos: Sequence[str], arguments: Sequence[str]) -> dict[str, Path]:
         """Name each video's array by its path from a given folder, or else by the file's name.
 
-        Files whose names clash keep their subfolders. A video's existing array takes precedence,
+        Single files whose names clash keep their subfolders. Their existing arrays take precedence,
         unless the new name has more folders.
         """
         roots = {Path(absolute(path)) for path in arguments if Path(path).is_dir()}
@@ -85,7 +85,8 @@ class FeatureFolder:
         arrays, owners = {}, dict[str, str]()
         for video, path in paths.items():
             name = _below(path, roots) or _below(path, common) or Path(path.name)
-            options = *self._by_owner[self._locate(video)], self.path / _array_name(name, path)
+            existing = () if _below(path, roots) else self._by_owner[self._locate(video)]
+            options = *existing, self.path / _array_name(name, path)
             arrays[video] = max(options, key=lambda array: len(array.parts))
             # Some file systems ignore case.
             if (owner := owners.setdefault(str(arrays[video]).casefold(), video)) != video:
@@ -128,8 +129,10 @@ class FeatureFolder:
                 with atomic_path(copy := self._parts / f"{os.getpid()}-{_tag(path)}") as partial:
                     shutil.copyfile(source, partial)
                 self._publish(copy, video, version)
-                if not Path(_owner(source, origin)).exists():
-                    remove_file(source)
+                if not Path(owner := _owner(source, origin)).exists():
+                    for array in {source, *self._by_owner.pop(self._locate(owner), ())} - {path}:
+                        if (origin_of(array) or {}).get("digest") == version.digest:
+                            remove_file(array)
                     log.info(f"{source} is now {path}, since its video was renamed")
                 return True
         return False

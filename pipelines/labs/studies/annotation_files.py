@@ -89,7 +89,12 @@ def read_files(
         text = f"{problem}\nCorrect that, or skip the file if it has no events of the study."
         ask_about_file(file, text, answers, not is_training, choices=(SKIP_UNREADABLE,))
 
-    for file in (path for path in paths if answers.get("files", answers.name(path)) != IGNORE):
+    for file in paths:
+        answer = answers.get("files", answers.name(file))
+        if answer not in ("", READ, IGNORE, SKIP_UNREADABLE) and not answer.startswith("<"):
+            ask_about_file(file, "Is each of these part of the study?", answers)
+        if answer == IGNORE:
+            continue
         try:
             if is_training and is_answers_table(file):
                 continue

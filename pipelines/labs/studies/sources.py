@@ -239,7 +239,7 @@ def _make_question(
     choices, facts = (ADD, *sorted(names)), (str(sorted(rows)),)
     question = Question("several_sources", item, text, choices, first.video, facts)
     pattern = *list_class_keys([first, second]), first.coded_subjects == second.coded_subjects
-    remark = f"{item}, as for {answers.name(first.video)}"
+    remark = f"{item}, for all its videos, such as {answers.name(first.video)}"
     return question._replace(pattern=pattern, remark=remark), names
 
 

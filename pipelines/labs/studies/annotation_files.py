@@ -71,6 +71,14 @@ def ask_about_file(
     return answers.ask(Question("files", answers.name(file), text, choices, facts=facts), is_needed)
 
 
+def _is_ignored(file: Path, answers: StudyFile) -> bool:
+    """Also ask again after a misspelt answer, since the file would otherwise be read."""
+    answer = answers.get("files", answers.name(file))
+    if answer not in ("", READ, IGNORE, SKIP_UNREADABLE) and not answer.startswith("<"):
+        ask_about_file(file, "Is each of these part of the study?", answers)
+    return answer == IGNORE
+
+
 def read_files(
     paths: Iterable[Path],
     folder: Path,
@@ -89,12 +97,7 @@ def read_files(
         text = f"{problem}\nCorrect that, or skip the file if it has no events of the study."
         ask_about_file(file, text, answers, not is_training, choices=(SKIP_UNREADABLE,))
 
-    for file in paths:
-        answer = answers.get("files", answers.name(file))
-        if answer not in ("", READ, IGNORE, SKIP_UNREADABLE) and not answer.startswith("<"):
-            ask_about_file(file, "Is each of these part of the study?", answers)
-        if answer == IGNORE:
-            continue
+    for file in (path for path in paths if not _is_ignored(path, answers)):
         try:
             if is_training and is_answers_table(file):
                 continue

@@ -79,7 +79,7 @@ def inspect_videos(
     from pipelines.features.inspection.findings import COLUMNS, NEARLY_STILL, inspect_collection
     from pipelines.io.curated_table import KEEP, SPLIT, common_folder
     from pipelines.labs.api.arguments import checked_paths, output_path
-    from pipelines.labs.datasets.curation import curate, read_earlier
+    from pipelines.labs.datasets.curation import curate, read_earlier, read_labels
     from pipelines.labs.inference.paths import video_paths
     from pipelines.settings.datasets import CsvOptions
     from pipelines.video.video_paths import listed_paths
@@ -94,6 +94,8 @@ def inspect_videos(
         raise MachineError(f"expected a writable folder for {page}; choose another")
     if not any(map(is_table, paths)):
         files = video_paths(listed_paths(paths))
+        if len(paths) == 1 and files != paths and Path(paths[0]).is_dir():
+            read_labels(files, read_dataset_options(Path(paths[0])))  # Called for its questions.
         (encoder := Builtin()).description.check_half(by)
         collection = Collection.of_videos(files, page.with_suffix(".parquet"), encoder)
     elif len(paths) == 1:

@@ -90,4 +90,6 @@ def with_table_as_root(dataset: Mapping[str, Any]) -> dict[str, Any]:
         return {**dataset, "root": root.as_posix()} | listed
     if "label" not in rows[0].values:
         raise DatasetError(f"{table}: expected labelled clips, found no column label; add one")
-    return {**dataset, "root": root.as_posix(), "annotations": relative(table, root)}
+    # The system resolves `..` from a linked folder's target.
+    annotations = relative(table.parent.resolve() / table.name, root.resolve())
+    return {**dataset, "root": root.as_posix(), "annotations": annotations}

@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.csv_rows import CsvRow, Form, read_table
-from pipelines.io.curated_table import is_curated, is_kept
+from pipelines.io.curated_table import is_curated, is_kept, locate
 from pipelines.io.errors import DatasetError, listed
+from pipelines.io.system import absolute
 from pipelines.labs.annotations.cells import UNCLEAR, is_missing
 from pipelines.labs.annotations.columns import column_names
 from pipelines.video import video_files
@@ -202,7 +203,8 @@ def read_annotations(
     table's folder and the working directory.
     """
     table = read_table(path, NEEDED, column_names)
-    if is_curated(path):  # The rows that are not kept stay in the file, if it is rewritten.
+    if is_dataset := is_curated(path):
+        # The rows that are not kept stay in the file, if it is rewritten.
         dropped = [row.values for row in table.rows if not is_kept(path, row)]
         kept = [row for row in table.rows if is_kept(path, row)]
         table = table._replace(rows=kept, form=table.form._replace(below=dropped))
@@ -218,6 +220,7 @@ def read_annotations(
         text = row.values["video"]
         if not text:
             raise DatasetError(f"{path} line {row.line}: expected a path in column video")
+        text = absolute(locate(path, row)) if is_dataset else text
         clip = video_files.path_below(root, text)
         if clip in files:
             return clip, True, ""

@@ -86,14 +86,14 @@ def curate(
 ) -> tuple[Rows, dict[str, Any]]:
     """Return each video's cells of the dataset and of the user, and the table's sidecar record."""
     keys = {video: key_of(path, video) for video in is_usable}
-    (rows, same_unit), proposed = _read_labels([*keys], options), {**earlier.proposed}
+    (rows, same_unit), proposed = read_labels([*keys], options), {**earlier.proposed}
     for video, key in keys.items():
         stored = earlier.rows.get(key, {})
         rows[video] |= {name: text for name, text in stored.items() if text or name != KEEP}
         if key in proposed or KEEP not in rows[video]:
             rows[video][KEEP] = proposed[key] = YES if is_usable[video] else NO
     for same in relations.copies:
-        old = [video for video in same if keys[video] in earlier.rows]
+        old = [video for video in same if KEEP in earlier.rows.get(keys[video], {})]
         added = [video for video in same if video not in old]
         _share_label(rows, old, added)
         if any(rows[video][KEEP] == NO and keys[video] not in proposed for video in old):
@@ -118,7 +118,7 @@ def _share_label(rows: Rows, old: Sequence[str], added: Sequence[str]) -> None:
         rows[video]["label"] = min(labels) if len(labels) == 1 else ""
 
 
-def _read_labels(videos: Sequence[str], options: CsvOptions) -> tuple[Rows, list[list[str]]]:
+def read_labels(videos: Sequence[str], options: CsvOptions) -> tuple[Rows, list[list[str]]]:
     """Return the cells that `motion train` would read, and the videos of each subject."""
     root, table = Path(options.root), None
     clips = {video: relative(video, root) for video in videos}

@@ -11,7 +11,7 @@ import pytest
 from pipelines import evaluate, inspect_videos
 from pipelines.cli.extract_inputs import find_videos
 from pipelines.cli.train import read_dataset_options, write_settings
-from pipelines.io.curated_table import kept_videos
+from pipelines.io.curated_table import cell_of, kept_videos
 from pipelines.io.errors import DatasetError
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.labelling.labelled_clips import ClipFolder
@@ -127,6 +127,23 @@ def test_a_table_elsewhere_keeps_its_subjects_together_and_its_edits(monkeypatch
     assert table.index[table["keep"] == "no"].tolist() == ["../clips/3.avi", "../clips/x.avi"]
     assert table[table["subject"] != ""].groupby("subject")["split1"].nunique().max() == 1
     assert {*table["split1"]} == {"train", "test"}
+
+
+@pytest.mark.parametrize("linked", ["clips", "out"])
+def test_training_follows_the_table_behind_a_linked_folder(linked):
+    Path("far/away").mkdir(parents=True)
+    Path(linked).symlink_to(Path("far/away").absolute())
+    Path("out").mkdir(exist_ok=True)
+    table, lines = Path("out/inspect.csv"), ["video,duplicate_of,keep,label,group,split1"]
+    for seed, role in enumerate(["train", "train", "test", "test", "train"]):
+        write(video := Path(f"clips/{seed}.avi"), footage(seed, 1, seed))
+        keep = "yes" if seed < 4 else "no"
+        lines.append(f"{cell_of(table, str(video))},,{keep},{'ab'[seed % 2]},{seed},{role}")
+    table.write_text("\n".join(lines))
+
+    assert roles(root=str(table)) == {
+        f"clips/{seed}.avi": {"split1": "train" if seed < 2 else "test"} for seed in range(4)
+    }
 
 
 @pytest.mark.parametrize("seed", range(10))

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipelines.io.csv_rows import CsvRow, Form, read_table
-from pipelines.io.curated_table import is_curated, is_kept, locate
+from pipelines.io.curated_table import cell_of, is_curated, is_kept, locate
 from pipelines.io.errors import DatasetError, listed
-from pipelines.io.system import absolute
+from pipelines.io.system import absolute, relative
 from pipelines.labs.annotations.cells import UNCLEAR, is_missing
 from pipelines.labs.annotations.columns import column_names
 from pipelines.video import video_files
@@ -192,6 +192,13 @@ class AnnotationTable:
             *(row.values | changes[row.clip] for row in self.rows if row.clip in changes),
             *(row for clip, row in clips.items() if clip not in before),
         ]
+
+
+def clip_cell(root: Path, table: Path, clip: str, copy: Path | None = None) -> str:
+    """Return a clip's cell in a table, or its `copy`. An inspection's start in their own folder."""
+    if is_curated(table):
+        clip = cell_of(copy or table, relative(root / clip))
+    return video_files.path_cell(clip)
 
 
 def read_annotations(

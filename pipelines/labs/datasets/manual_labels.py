@@ -17,6 +17,7 @@ from pipelines.labs.annotations.annotation_table import (
     AnnotationTable,
     Rows,
     class_key,
+    clip_cell,
     is_class,
     is_user_written,
     one_spelling,
@@ -41,7 +42,7 @@ from pipelines.labs.datasets.table_backup import back_up
 from pipelines.labs.datasets.table_draft import join_splits
 from pipelines.labs.datasets.user_table import check_user_table
 from pipelines.settings.datasets import CsvOptions
-from pipelines.video.video_files import path_cell, path_from
+from pipelines.video.video_files import path_from
 
 log = logging.getLogger(__name__)
 
@@ -172,7 +173,8 @@ def _write_labels(
         if name not in rows:
             cells = clip.cells | {CHECKSUM: clip.checksum} if is_generated else {}
             cells |= {KEEP: YES} if is_curated(path) else {}
-            rows[name] = dict.fromkeys(table.columns, "") | cells | {"video": path_cell(name)}
+            cells = cells | {"video": clip_cell(root, path, name)}
+            rows[name] = dict.fromkeys(table.columns, "") | cells
         row = rows[name]
         had_label = row["label"] or (clip.given_label and any(map(row.get, splits)))
         clip.given_label = label or row["label"]

@@ -18,6 +18,7 @@ from pipelines.io.upgrade.formats import NewerFormatError
 from pipelines.labs.annotations.annotation_table import (
     AnnotationTable,
     Rows,
+    clip_cell,
     is_user_written,
     joined_names,
     read_annotations,
@@ -50,7 +51,6 @@ from pipelines.labs.studies.study_file import OpenQuestionsError
 from pipelines.settings.checks import converted
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.datasets.listing import explain_permission_error
-from pipelines.video.video_files import path_cell
 
 log = logging.getLogger(__name__)
 
@@ -115,9 +115,10 @@ def _update_user_table(root: Path, path: Path, options: CsvOptions, copy: Path |
         raise
     if copy and draft.rows is None:
         copy.unlink(missing_ok=True)
-    # A dry run's table is in another folder, so its paths must be relative to the root.
+    # A dry run's table is in another folder, so its paths must be written again.
     elif copy and draft.rows:
-        relative = (row | {"video": path_cell(clip)} for clip, row in draft.rows.items())
+        cells = {clip: clip_cell(root, path, clip, copy) for clip in draft.rows}
+        relative = (row | {"video": cells[clip]} for clip, row in draft.rows.items())
         write_csv_rows(copy, draft.columns, relative)
     elif draft.rows:
         check_unedited(path, table.form.digest)

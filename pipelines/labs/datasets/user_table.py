@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from pipelines.io.csv_rows import csv_bytes
 from pipelines.io.errors import DatasetError, listed
-from pipelines.labs.annotations.annotation_table import CHECKSUM, AnnotationTable
+from pipelines.labs.annotations.annotation_table import CHECKSUM, AnnotationTable, clip_cell
 from pipelines.labs.datasets.clip_columns import columns_in_use
 from pipelines.labs.datasets.clip_record import (
     Clip,
@@ -26,7 +26,6 @@ from pipelines.labs.datasets.known_clips import (
 )
 from pipelines.labs.datasets.moved_rows import MAX_LISTED_ENTRIES, describe_changed
 from pipelines.labs.datasets.row_owners import CHECKSUM_FORM, has_cells, write_corrected_copy
-from pipelines.video.video_files import path_cell
 
 # Matches a resolution, frame rate, codec or version in a file name, such as 720p, so that its
 # digits are not mistaken for a clip's number.
@@ -83,6 +82,7 @@ class _ListedClips:
 
     def __init__(self, root: Path, table: AnnotationTable) -> None:
         self._table, rows, location = table, table.by_clip(), location_of(root, table.path)
+        self._root = root
         record = read_record(root, table.path, index_path(root, table.path))
         # If a generated table has lost its sidecar file, rebuild the clips from the column
         # `checksum`.
@@ -153,7 +153,8 @@ class _ListedClips:
         taken = {*self.misplaced, *self._renames.values()}
         for row in table.rows:
             if row.clip in self._renames:
-                rows.append(row.values | {"video": path_cell(self._renames[row.clip])})
+                cell = clip_cell(self._root, table.path, self._renames[row.clip])
+                rows.append(row.values | {"video": cell})
             elif row.clip not in taken:
                 rows.append(row.values)
         return csv_bytes(table.columns, rows, table.form)

@@ -10,6 +10,7 @@ import pytest
 
 from pipelines import evaluate, inspect_videos
 from pipelines.cli.extract_inputs import find_videos
+from pipelines.cli.probe_clips import list_probe_clips
 from pipelines.cli.train import read_dataset_options, write_settings
 from pipelines.io.curated_table import cell_of, kept_videos
 from pipelines.io.errors import DatasetError
@@ -144,6 +145,9 @@ def test_training_follows_the_table_behind_a_linked_folder(linked):
     assert roles(root=str(table)) == {
         f"clips/{seed}.avi": {"split1": "train" if seed < 2 else "test"} for seed in range(4)
     }
+
+    pd.read_csv(table).drop(columns="split1").to_csv(table, index=False)
+    assert len(list_probe_clips(read_dataset_options(table), []).clips) == 4
 
 
 @pytest.mark.parametrize("seed", range(10))

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from pipelines.io.csv_rows import CsvRow, Form, read_table
 from pipelines.io.curated_table import cell_of, is_curated, is_kept, locate
 from pipelines.io.errors import DatasetError, listed
-from pipelines.io.system import absolute, relative
+from pipelines.io.system import relative
 from pipelines.labs.annotations.cells import UNCLEAR, is_missing
 from pipelines.labs.annotations.columns import column_names
 from pipelines.video import video_files
@@ -227,7 +227,7 @@ def read_annotations(
         text = row.values["video"]
         if not text:
             raise DatasetError(f"{path} line {row.line}: expected a path in column video")
-        text = absolute(locate(path, row)) if is_dataset else text
+        text = video_files.path_from(root, locate(path, row)) if is_dataset else text
         clip = video_files.path_below(root, text)
         if clip in files:
             return clip, True, ""

@@ -14,6 +14,7 @@ from pipelines.cli.probe_clips import list_probe_clips
 from pipelines.cli.train import read_dataset_options, write_settings
 from pipelines.io.curated_table import cell_of, kept_videos
 from pipelines.io.errors import DatasetError
+from pipelines.labs.annotations.annotation_table import read_annotations
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.labelling.labelled_clips import ClipFolder
 from pipelines.runner.datasets.catalog import list_videos
@@ -148,6 +149,14 @@ def test_training_follows_the_table_behind_a_linked_folder(linked):
 
     pd.read_csv(table).drop(columns="split1").to_csv(table, index=False)
     assert len(list_probe_clips(read_dataset_options(table), []).clips) == 4
+
+
+def test_a_clip_beside_the_root_keeps_the_name_that_labelling_gives_it():
+    for seed, video in enumerate(["clips/a.avi", "pool/p.avi"]):
+        write(Path(video), footage(seed, 1, seed))
+    TABLE.write_text("video,duplicate_of,keep,label\nclips/a.avi,,yes,a\npool/p.avi,,yes,b\n")
+
+    assert [*read_annotations(Path("clips"), TABLE).by_clip()] == ["a.avi", "../pool/p.avi"]
 
 
 @pytest.mark.parametrize("seed", range(10))

@@ -60,11 +60,12 @@ def test_converted_copies_are_found_in_the_project_of_a_model(checksums, monkeyp
     write_model(Path("results/train_model"), replace(config, training_digests=digests), arrays, "")
     Path("train.yaml").write_text("datasets: {train: {root: train}}")
 
-    assert left_out("results/train_model") == {"moving", "still", "take"}
+    # The clip `later` has all frames of `moving` but the first.
+    assert left_out("results/train_model") == {"moving", "later", "still", "take"}
 
     monkeypatch.chdir("clips")
     files = {*Path().rglob("*")}
-    assert left_out("../results/train_model", ".") == {"moving", "still", "take"}
+    assert left_out("../results/train_model", ".") == {"moving", "later", "still", "take"}
     assert {*Path().rglob("*")} == files
 
     Path("../train").rename("../gone")

@@ -223,6 +223,8 @@ def test_a_second_tab_must_reload_only_for_a_recording_that_has_changed(editor):
     write_clip(night := Path("cam1/night.avi"), "down", 5)
     first = editor(open_annotations(VIDEO.parent, OPTIONS)._replace(classes=["sit"]))
     with first.tab.context.new_page() as tab:
+        # The second tab edits before it has noticed the first one's changes.
+        tab.route("**/versions", lambda route: route.abort())
         second = EditorPage(tab, first.tab.url)
         first.press("2", "ArrowRight", "ArrowRight", "2", "Shift+W", "y")
         second.press("PageDown", "2", "ArrowRight", "2")

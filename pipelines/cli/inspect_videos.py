@@ -115,7 +115,7 @@ def inspect_videos(
         cells = pd.DataFrame([*rows.values()]).drop(columns=[*COLUMNS], errors="ignore").fillna("")
         label = ["label"] if cells["label"].any() else []
         columns = [*dict.fromkeys([*COLUMNS, KEEP, *label, "group", SPLIT, *earlier.table.columns])]
-        columns += [name for name in cells if name not in (*columns, "label")]
+        columns += [name for name in cells.columns if name not in (*columns, "label")]
         dataset = findings[[*COLUMNS]].join(cells)[columns]
         findings = findings.assign(**cells[[KEEP, SPLIT]])
         html = report.render(findings, by, is_table(paths[0]))

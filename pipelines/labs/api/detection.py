@@ -243,15 +243,20 @@ def _check_outputs(out: Path, paths: dict[str, Path], search: str) -> None:
     check_free(paths, search)
     check_replaceable(observed_path(out), SIGNATURE)
     read_intact_sidecar(out)  # Raises if the existing sidecar has a newer format.
-    check_budget_files(budget := budget_beside(out))
-    # ev.csv and ev.boris have one name for their budgets.
-    old, new = origin_of(budget) or {}, _budget_origin(out, paths, search)
+    check_budget_files(_budget_path(out, paths, search))
+
+
+def _budget_path(out: Path, videos: Iterable[str], search: str) -> Path:
+    """Return ev_budget.csv for ev.boris, or ev_boris_budget.csv if another search has that name."""
+    old = origin_of(budget_beside(out)) or {}
     other = out.with_name(old.get("events", out.name))
-    if other != out and other.exists() and not is_same_search(old, new):
-        raise ConfigError(
-            f"{budget} is the time budget of another search, {other}. Give another name than "
-            f"{out.stem} in {option('out')}"
-        )
+    if (
+        other == out
+        or not other.exists()
+        or is_same_search(old, _budget_origin(out, videos, search))
+    ):
+        return budget_beside(out)
+    return budget_beside(out.with_stem(f"{out.stem}_{out.suffix[1:]}"))
 
 
 def _budget_origin(out: Path, videos: Iterable[str], search: str) -> dict[str, object]:
@@ -271,7 +276,8 @@ def _write(
     if out.suffix == ".mp4":
         write_labelled_video(out, detections.to_budget().recordings[0], detections.classes)
         return [out]
-    table, budget = budget_beside(out), detections.to_budget()
+    videos = [recording.video for recording in detections.recordings]
+    table, budget = _budget_path(out, videos, search), detections.to_budget()
     warnings = variable_table.warn_of_unobserved(budget.recordings) if variable_table else []
     budget = budget._replace(warnings=warnings, study=out).with_variables(
         variable_table, independent
@@ -283,7 +289,7 @@ def _write(
         table.with_suffix(".html"): detections_report(table.stem, detections, out, budget).encode(),
     }
     # Check again, since the user may have edited an output file in the meantime.
-    paths = {one.video: paths[one.video] for one in detections.recordings}
+    paths = {video: paths[video] for video in videos}
     _check_outputs(out, paths, search)
     write_files(files, {**origins_of(paths, search), table: _budget_origin(out, paths, search)})
     return [path for path in files if path != observed_path(out)]

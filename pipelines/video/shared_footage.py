@@ -53,6 +53,7 @@ SHIFTS = np.linspace(-MAX_SHIFT_SECONDS, MAX_SHIFT_SECONDS, 7)
 DURATION_TOLERANCE_SECONDS = 3 * MAX_SHIFT_SECONDS
 MIN_BACKGROUND_CORRELATION = 0.98
 MAX_OVERLAY_PIXELS, MIN_OVERLAY_ERROR = 16, 4.0  # of a thumbnail, and in grey levels
+MIN_OVERLAY_RATIO = 8  # Of an overlay's error to the median error.
 # Minimum correlation of two videos' changes over time. It is lower for changes below
 # `FAINT_CHANGE`, where noise dominates. A mere repetition of an action can reach 0.9.
 MIN_CORRELATION, MIN_FAINT_CORRELATION, FAINT_CHANGE = 0.9, 0.8, 2.5
@@ -286,7 +287,9 @@ def outside_overlay(ours: Floats, theirs: Floats) -> NDArray[np.bool]:
     """Mask the few pixels that differ throughout two aligned videos, as they do under a logo."""
     errors = (ours - theirs).mean(axis=0)
     errors = abs(errors - np.median(errors))
-    return errors <= max(MIN_OVERLAY_ERROR, np.sort(errors)[-MAX_OVERLAY_PIXELS - 1])
+    # Another scene differs everywhere, so its largest errors are no overlay.
+    least = max(MIN_OVERLAY_ERROR, MIN_OVERLAY_RATIO * float(np.median(errors)))
+    return errors <= max(least, np.sort(errors)[-MAX_OVERLAY_PIXELS - 1])
 
 
 def is_still(video: Thumbnails) -> bool:

@@ -65,9 +65,11 @@ def _rows_of_other_shards(table: GrowingTable, videos: Sequence[str]) -> Iterato
         for file in sorted({*table.path.parent.glob(pattern)} - {table.path}) if wanted else ():
             shard = FeatureTable(file)
             columns = (batch["digest"].to_pylist() for batch in shard.batches(["video"]))
-            if digests := {one for one in chain(*columns) if one[:32] in wanted} - copied:
+            if digests := {digest for digest in chain(*columns) if digest[:32] in wanted} - copied:
                 for batch in shard.batches():
-                    rows = batch.filter([one in digests for one in batch["digest"].to_pylist()])
+                    rows = batch.filter(
+                        [digest in digests for digest in batch["digest"].to_pylist()]
+                    )
                     copied.update(rows["digest"].to_pylist())
                     yield rows
 

@@ -83,8 +83,8 @@ def unchecked_clips(
     pretraining video that is one of the clips has its own group.
     """
     checksums = {clip.checksum for clip in dataset.clips}
-    others = [video for video in videos if video.checksum not in checksums]
-    longest = max((video.duration_seconds for video in others), default=0)
+    recordings = [video for video in videos if video.checksum not in checksums]
+    longest = max((video.duration_seconds for video in recordings), default=0)
     named = [clip for clip in dataset.clips if clip.group and not scene_of(clip.group)]
     settled = {clip.group for clip in named}
     if all(settled.isdisjoint(possible_groups(video, recording)) for video in videos):

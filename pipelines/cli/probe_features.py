@@ -99,7 +99,9 @@ def probe_table(
                 f"{len(vectors)} of {len(clips)}, and none for {dataset.root / clip.path}"
             )
     # A table of `builtin` would be its own baseline.
-    encoders = [one for one in _baselines() if not one.description.is_comparable(description)]
+    encoders = [
+        baseline for baseline in _baselines() if not baseline.description.is_comparable(description)
+    ]
     baselines, skipped = embed_clips(encoders, dataset.root, clips)
     dataset.skipped.update(skipped)
     evaluation = probe_embeddings(with_half({name: vectors} | baselines, description, by), dataset)

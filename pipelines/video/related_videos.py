@@ -52,7 +52,7 @@ class Relations(NamedTuple):
 
 
 class _View(NamedTuple):
-    """What is kept in memory of a video, or of the region between its bars."""
+    """The search descriptors of a video, or of its crop without bars."""
 
     file: ProbedFile
     read: Callable[[], Thumbnails | None]

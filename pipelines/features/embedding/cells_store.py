@@ -31,7 +31,7 @@ class AddedCells:
             yield from batches
             return
         rows = _read_keys(tables)
-        # Of identical videos, each keeps its own cells.
+        # Match by name first, so that identical videos keep their own cells.
         matches = (pc.index_in(rows[key], self._rows[key]) for key in ("name", "content"))
         indices = pc.coalesce(*matches).combine_chunks()
         cells = self._rows.select([added_name(field.name) for field in self.fields])

@@ -377,9 +377,9 @@ def _read_session(
             f"{listed(names) or 'any video'}; in BORIS, edit the observation and save the project"
         )
     videos = _place_on_clock(location, observation, info, player, played)
-    others = tuple(name for files in observation["file"].values() for name in files or ())
+    cameras = tuple(name for files in observation["file"].values() for name in files or ())
     parts = [
-        part._replace(other_cameras=tuple(name for name in others if name not in names))
+        part._replace(other_cameras=tuple(name for name in cameras if name not in names))
         for part in _observed_parts(location, observation, lengths, played)
     ]
     return Session(location, name, videos, _events(location, observation["events"], states), parts)

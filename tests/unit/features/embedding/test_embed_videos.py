@@ -248,7 +248,7 @@ def test_swapped_videos_swap_their_rows(out, every):
 @pytest.mark.parametrize(
     ("commands", "names"),
     [
-        (["study", "study/1", "study/2/b.avi"], "1/a 1/cam 2/b 2/cam"),
+        (["study", "study/1", "study/2/b.avi"], "1/a 1/cam 2/b 2/cam a cam"),
         (["study/1/a.avi", "study/2/b.avi", "study"], "1/a 1/cam 2/b 2/cam a b"),
         (["study/1/a.avi", "study/1/a.avi study/2/b.avi"], "a b"),
         (["linked", "linked study/2"], "b cam day/a day/cam"),
@@ -273,7 +273,7 @@ def test_a_replaced_video_leaves_no_outdated_array():
 
     embed("monday", "arrays", 1)
 
-    assert [*Path().rglob("a.npy")] == [Path("arrays/monday/a.npy")]
+    assert [*Path().rglob("a.npy")] == [Path("arrays/a.npy")]
     assert_fresh("arrays", 1)
 
 

@@ -158,7 +158,7 @@ def train(
 def read_dataset_options(folder: Path, tiers: Sequence[str] = (), table: str = "") -> CsvOptions:
     """Return a folder's saved dataset options, with `tiers` and `table` as overrides."""
     root, _, dataset = configured_folders(folder)
-    # `folder` is the unlabelled folder of a saved dataset, whose options don't apply to it.
+    # If `folder` was given as --unlabelled, the options found are those of the labelled folder.
     if not root.samefile(folder):
         root, dataset = folder, {}
     if tiers:

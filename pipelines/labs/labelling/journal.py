@@ -49,7 +49,8 @@ class Journal(NamedTuple):
     digest_video: Callable[[str], str]  # by key
     name: Callable[[str], str] = str  # Returns a key as the page shows it.
     describe: Callable[[str], str] = str  # Returns the part of a value that the page edits.
-    # Given the missing values, return what the table has in their place under other keys.
+    # Maps the keys of lost values to the table's rows that replace them. These may have other keys:
+    # an event's key is its start, which changes when a bout is moved.
     find_moved: Callable[[Mapping[str, str]], Mapping[str, str]] = lambda _: {}
     # Given a value that no page has saved, return whether it is a person's label in this table.
     is_label: Callable[[str], bool] = bool

@@ -244,7 +244,11 @@ def _make_question(
 
 
 def _may_be_addition(first: Observation, second: Observation) -> bool:
-    """Return whether both have events, but none that the other repeats, retimes or relabels."""
+    """Return whether two sources may be parts of one coding, rather than two versions of it.
+
+    Both must have events, and neither may state where there are none. No two of their bouts may
+    have the same times, or overlap with the same class and animal.
+    """
     if any(source.is_explicit or not source.coded_behaviours for source in (first, second)):
         return False
     return not any(

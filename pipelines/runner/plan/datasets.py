@@ -507,7 +507,7 @@ class Datasets:
 
     @cache
     def excluded_classes(self, name: str) -> Sequence[str]:
-        """Return the classes that an entry of `views` excludes; [] for a dataset's name."""
+        """Return the classes in `views.NAME.exclude_classes`; [] if `name` is a whole dataset."""
         if not (view := self._settings.views.get(name)):
             return []
         listing, key_path = self.videos(view["dataset"]), f"views.{name}.exclude_classes"

@@ -295,9 +295,10 @@ def learned(plan: Plan, target: str, name: str = "classifiers.txt") -> str:
 
 
 def declared(plan: Plan, target: str, paths: Iterable[str]) -> list[str]:
-    """Return the Snakemake outputs that provide the run files `paths`.
+    """Return the files that a rule must list as inputs in order to read the runs' `paths`.
 
-    All runs that are batched in `learn_classifiers` share one output.
+    One job of `learn_classifiers` trains many runs, but declares only classifiers.txt to Snakemake.
+    That file replaces the paths of those runs. Other paths stay, and empty ones are dropped.
     """
 
     def output(path: str) -> str:

@@ -63,6 +63,7 @@ from pipelines.labs.studies.study_recordings import (
 )
 from pipelines.labs.studies.study_scope import (
     ABOVE,
+    RECUT,
     add_unannotated,
     ask_if_replaced,
     drop_named,
@@ -233,8 +234,9 @@ def _assemble(
     for steps in STUDY_STEPS:
         readings = steps.choose_videos(readings, matcher.list_files_with_video, assumptions)
     matches = _match(matcher, files._replace(readings=readings), source, answers)
-    namesakes = {*find_namesakes(matches.paths, answers), *find_recut(matches.paths, answers)}
+    namesakes = {*find_namesakes(matches.paths, answers)}
     matches.paths = {key: path for key, path in matches.paths.items() if key not in namesakes}
+    recut = {*find_recut(matches.paths, answers)}
     for file, reading in readings.items():
         if reading.without_rate and not source.frame_rate:
             videos = {matches.paths.get((file, name)) for name in reading.without_rate}
@@ -251,6 +253,7 @@ def _assemble(
     observations = _place_in_recordings(
         readings, matches, () if source.dataset else inside, source, answers
     )
+    observations = [part for part in observations if (part.file, part.video) not in recut]
     observations = drop_searches_with_review(observations)
     # A comparison needs no sidecar, since it lists the recordings that one side lacks.
     _check_sidecars([] if compared else observations, answers, bool(source.dataset))
@@ -284,7 +287,8 @@ def _assemble(
     )
     recordings = combine_files([*completed], paths, answers, is_selected, assumptions)
     assumptions += complete_classes(recordings.values(), answers, is_budget)
-    skipped = _list_skipped(inside, recordings)
+    skipped = {video: RECUT for _, video in sorted(recut) if video not in recordings}
+    skipped |= _list_skipped(inside, recordings)
     return Study(
         recordings, assumptions, skipped, missing, unread, files.invalid, matches.index, answers
     )

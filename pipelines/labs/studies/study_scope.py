@@ -41,6 +41,7 @@ from pipelines.video.video_names import are_in_sibling_folders
 NO_EVENTS, NOT_ANNOTATED = "no_events", "not_annotated"
 SKIP = "skip"
 CONVERSION_SECONDS = 0.5  # Converting a video may change its length by this much.
+RECUT = "it has another length than when it was searched; search it again"
 ABOVE = "These files outside the study's folder name its videos. Are they part of the study?"
 
 
@@ -157,7 +158,7 @@ def find_namesakes(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterato
 
 
 def find_recut(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterator[Mention]:
-    """Yield the videos whose length changed after their search, unless the times still hold."""
+    """Yield each file with the path of a video that was cut after its search, and is skipped."""
     text = (
         "These videos have another length than when they were searched, which may shift all "
         "events. Is each the same video from its start? If not, skip it, and search it again"
@@ -173,7 +174,7 @@ def find_recut(paths: Mapping[Mention, Path], answers: StudyFile) -> Iterator[Me
             is_recut = abs(recording_length(video)[0] - searched.seconds) > CONVERSION_SECONDS
             question = Question("unusable_videos", answers.name(name), text, ("same_video", SKIP))
             if is_recut and answers.ask(question._replace(facts=(digest,))) == SKIP:
-                yield file, name
+                yield file, video.as_posix()
 
 
 def ask_if_replaced(

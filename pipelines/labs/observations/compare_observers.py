@@ -207,13 +207,11 @@ def read_pairs(
     studies, files = read_studies(sources, is_strict=False), f"{first.path} and {second.path}"
     with reporting_assumptions([*studies[0].assumptions, *studies[1].assumptions]) as assumptions:
         partners, skipped = _match_recordings(studies, (first.path, second.path), assumptions)
-        observations = [
-            observation
+        by_study = [
+            [part for recording in study.recordings.values() for part in recording.observations]
             for study in studies
-            for recording in study.recordings.values()
-            for observation in recording.observations
         ]
-        labels, subjects = unify_spellings(observations, assumptions)
+        labels, subjects = unify_spellings([*chain(*by_study)], assumptions)
         check_player_times(recording for both in partners for recording in both)
         recordings, behaviours = [], {*map(behaviour_of, labels.values())} - {NOTHING}
         for both in partners:
@@ -266,8 +264,10 @@ def read_pairs(
     if not _measure_common_time(scored):
         problem = f"expected time that both {files} cover, found none"
         raise DatasetError("\n".join([problem, *notes, *skipped_notes(skipped)[:3]]))
-    _check_common_classes(pairs, recordings, has_left_out and not notes, files)
-    _check_subjects(scored, files)
+    # A class or an animal that a side names only in another video is not misspelt.
+    renamed = [[part.renamed(labels, subjects) for part in side] for side in by_study]
+    _check_common_classes(pairs, renamed, has_left_out and not notes, files)
+    _check_subjects(scored, renamed, files)
     compared = [observation for _, sides in recordings for observation in chain(*sides)]
     return ComparisonInput(pairs, skipped, assumptions, compared, notes, units)
 
@@ -284,10 +284,7 @@ def _ask_about_continuations(study: Study, skipped: Skipped) -> None:
 
 
 def _check_common_classes(
-    pairs: Sequence[Pair],
-    recordings: Sequence[tuple[str, Sequence[Sequence[Observation]]]],
-    has_left_out: bool,
-    files: str,
+    pairs: Sequence[Pair], studies: Sequence[Sequence[Observation]], has_left_out: bool, files: str
 ) -> None:
     first = {event.label for pair in pairs for event in pair.first}
     second = {event.label for pair in pairs for event in pair.second}
@@ -302,8 +299,7 @@ def _check_common_classes(
         )
     # Observers with one ethogram may simply disagree.
     first_classes, second_classes = (
-        {name for _, sides in recordings for part in sides[index] for name in part.behaviours}
-        for index in (0, 1)
+        {name for part in study for name in part.behaviours} for study in studies
     )
     is_shared = first_classes & {*map(behaviour_of, second)} or second_classes & {
         *map(behaviour_of, first)
@@ -311,25 +307,31 @@ def _check_common_classes(
     if first and second and first.isdisjoint(second) and not is_shared:
         raise DatasetError(
             f"expected a class in common in {files}, found {listed(sorted(first), 3)} against "
-            f"{listed(sorted(second), 3)}. {advice}"
+            f"{listed(sorted(second), 3)}. {advice}. If both looked for all these classes, add a "
+            f"row with the label {NOTHING} that lists them in a column reviewed_classes"
         )
 
 
-def _check_subjects(recordings: Sequence[_ScoredSides], files: str) -> None:
-    """Refuse a subject on each side that the other never names, such as `cock` and `cok`."""
-    coded, named = (set[str](), set[str]()), (set[str](), set[str]())
-    for _, sides, is_pooled in recordings:
-        for index, side in enumerate(sides):
-            coded[index].update(() if is_pooled else (event.subject for event in side.events))
-            for part in side.observations:
-                named[index].update(part.stated_subjects, part.scheme.subjects)
-    first, second = (sorted(coded[index] - named[1 - index] - {""}) for index in (0, 1))
-    if first and second:
-        raise DatasetError(
-            f"expected the same subjects in {files}, found {listed(first, 3)} only in the first, "
-            f"and {listed(second, 3)} only in the second. Correct the spelling. For an animal "
-            f"that was watched without any event, add a row with its name and the label {NOTHING}"
+def _check_subjects(
+    recordings: Sequence[_ScoredSides], studies: Sequence[Sequence[Observation]], files: str
+) -> None:
+    """Refuse a recording in which each side has a subject that the other never names."""
+    named = [set[str](), set[str]()]
+    for names, study in zip(named, studies, strict=True):
+        for part in study:
+            names.update(part.stated_subjects, part.scheme.subjects)
+    for name, sides, is_pooled in recordings:
+        first, second = (
+            sorted({event.subject for event in side.events} - others - {""})
+            for side, others in zip(sides, named[::-1], strict=True)
         )
+        if first and second and not is_pooled:
+            raise DatasetError(
+                f"{name}: expected the same subjects in {files}, found {listed(first, 3)} only in "
+                f"the first, and {listed(second, 3)} only in the second. Correct the spelling. "
+                "For an animal that was watched without any event, add a row with its name and "
+                f"the label {NOTHING}"
+            )
 
 
 def _check_are_two(first: StudyRecording, second: StudyRecording) -> None:

@@ -99,6 +99,26 @@ def test_a_misspelt_subject_is_refused_but_not_one_without_events(tmp_path):
     assert [(len(p.first), len(p.second)) for p in pairs if p.subject == "cock"] == [(1, 0)]
 
 
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        (["a.avi,1,3,wave,", "b.avi,1,3,peck,"], ["a.avi,1,3,peck,"]),
+        (
+            ["a.avi,1,3,wave,hen", "a.avi,1,3,wave,cock", "b.avi,1,3,wave,chick"],
+            ["a.avi,1,3,wave,hen", "a.avi,1,3,wave,chick"],
+        ),
+    ],
+)
+def test_a_name_that_a_side_uses_in_another_video_is_not_misspelt(tmp_path, first, second):
+    for name in "ab":
+        write_clip(tmp_path / f"{name}.avi", "down", seconds=4)
+    files = table(tmp_path / "first.csv", *first), table(tmp_path / "second.csv", *second)
+
+    *_, both = compare(read_pairs(*sources(*files)).pairs)
+
+    assert (both.only_first, both.only_second) == (1, 1)
+
+
 @pytest.mark.parametrize("out", ["first.csv", "third.csv"])
 def test_the_result_replaces_no_events(tmp_path, out):
     first, _ = (table(tmp_path / name, "a.avi,1,3,wave,") for name in ("first.csv", "third.csv"))

@@ -36,6 +36,11 @@ def _complete_folder(folder: Folder) -> Folder:
     return config | {"members": members}, arrays
 
 
+def _add_unknown_rate(folder: Folder) -> Folder:
+    config, arrays = folder
+    return {"clip_fps": 0.0} | config, arrays
+
+
 def _complete_fit(fit: Fit) -> Fit:
     metadata, arrays = fit
     if "graph" in arrays:  # a video network
@@ -95,7 +100,7 @@ def _drop_variant_times(stamp: dict[str, str]) -> dict[str, str]:
     return stamp | {"variants": json.dumps(variants)}
 
 
-FOLDER_MIGRATIONS = (_complete_folder,)
+FOLDER_MIGRATIONS = (_complete_folder, _add_unknown_rate)
 FIT_MIGRATIONS = (_complete_fit,)
 # Migrations of the metadata in a detector's tested.parquet.
 RECORDS_MIGRATIONS = (_complete_records, _drop_variant_times)

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
+from statistics import median
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
@@ -111,6 +112,7 @@ def joined(runs: Sequence[TrainedRun]) -> tuple[ModelConfig, dict[str, NDArray[A
         min_side_px=min(min(video.height, video.width) for video in first.train),
         training_date=max(run.training_date for run in runs),
         training_digests=tuple(sorted(digests)),
+        clip_fps=median(video.fps for video in first.train),
     )
     return config, arrays
 

@@ -64,6 +64,14 @@ def test_a_folder_of_0_1_is_completed_in_memory(tmp_path, classifier):
     assert json.loads((tmp_path / "config.json").read_text()) == config
 
 
+def test_a_folder_of_0_17_has_no_frame_rate(tmp_path, classifier):
+    config = write_folder(tmp_path, classifier.arrays()) | {"format": 1}
+    del config["clip_fps"]
+    (tmp_path / "config.json").write_text(json.dumps(config))
+
+    assert load_model(tmp_path).config.clip_fps == 0
+
+
 def test_a_student_with_frame_rates_opens():
     member = {"type": "student", "teacher_sha256": "", "frame_rates": [12.5, 15]}
 
@@ -136,11 +144,12 @@ def test_other_fields_need_a_new_format(tmp_path, classifier):
     fields = {struct.__name__: struct.__struct_fields__ for struct in structs}
     fields |= {"motion": classifier.arrays(), "detector": DETECTOR.arrays(), "records": records}
 
-    assert write_folder(tmp_path, {})["format"] == len(models.FIT_MIGRATIONS) == 1
+    assert write_folder(tmp_path, {})["format"] == 2
+    assert len(models.FIT_MIGRATIONS) == 1
     assert records["records_format"] == "2"
     assert {name: " ".join(sorted(names)) for name, names in fields.items()} == {
-        "ModelConfig": "classes clip_seconds least_familiarity members min_side_px power "
-        "training_date training_digests weights_sha256",
+        "ModelConfig": "classes clip_fps clip_seconds least_familiarity members min_side_px "
+        "power training_date training_digests weights_sha256",
         "NetworkConfig": "architecture backbone clips frames test weight",
         "MotionConfig": "cells frame_size frames_per_second method moving_part weight",
         "EncoderConfig": "encoder encoder_digest encoder_frames encoder_px method weight",

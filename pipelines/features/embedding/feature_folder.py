@@ -63,8 +63,9 @@ class FeatureFolder:
         self._check_settings()
         self._by_digest = defaultdict[str, list[Path]](list)
         self._by_owner = defaultdict[str, list[Path]](list)
+        other_outputs = {file.parent for file in path.glob(f"*/**/{SETTINGS}")}
         for array, origin in sorted(list_origins(path)):
-            if "relative_video" in origin:
+            if "relative_video" in origin and other_outputs.isdisjoint(array.parents):
                 self._by_digest[origin["digest"]].append(array)
                 if array.suffix == ".npy":
                     self._by_owner[self._locate(_owner(array, origin))].append(array)

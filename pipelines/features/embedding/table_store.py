@@ -357,7 +357,7 @@ class FeatureTable:
         if len(stored) != len(sums):
             raise self._edited(CHECK)
         for (name, actual), expected in zip(sums.items(), stored, strict=True):
-            tolerance = 1e-5 * expected if name == "embedding" else 0
+            tolerance = 1e-3 * expected if name == "embedding" else 0  # float16 may round.
             if not (np.abs(actual - expected) <= tolerance).all():
                 raise self._edited(name)
 

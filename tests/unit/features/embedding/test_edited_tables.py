@@ -169,6 +169,15 @@ def test_an_edited_table_is_searched_and_grows(change):
     assert len(pd.read_parquet(TABLE)) == len(rows) + 1
 
 
+def test_a_table_in_half_precision_is_searched():
+    embed("videos", TABLE)
+    before = [hit.video for hit in hits()]
+
+    edit(lambda rows: rows.assign(embedding=[one.astype("float16") for one in rows["embedding"]]))
+
+    assert [hit.video for hit in hits()] == before
+
+
 @pytest.mark.parametrize(
     ("column", "change"),
     [

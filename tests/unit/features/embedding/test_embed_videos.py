@@ -277,6 +277,16 @@ def test_a_replaced_video_leaves_no_outdated_array():
     assert_fresh("arrays", 1)
 
 
+def test_an_output_within_another_is_left_alone():
+    embed("monday/a.avi", "arrays/fine", 0.5)
+    fine = Path("arrays/fine/a.npy").read_bytes()
+
+    embed("monday/a.avi", "arrays", 1)
+
+    assert Path("arrays/fine/a.npy").read_bytes() == fine
+    np.testing.assert_array_equal(np.load("arrays/a.npy"), vectors_of("monday/a.avi", 1))
+
+
 def test_an_emptied_array_is_embedded_again():
     embed("monday tuesday", "arrays", 1)
     Path("arrays/a.npy").write_bytes(b"")

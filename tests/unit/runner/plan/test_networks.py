@@ -87,15 +87,22 @@ def test_only_inherited_drops_shrink_with_a_schedule(
     assert len(caplog.records) == num_warnings
 
 
-@pytest.mark.parametrize(("length", "drops"), [(20, [10, 15]), (31, [20, 30])])
-def test_the_users_drops_shrink_in_a_shorter_preset(make_plan, length, drops):
+@pytest.mark.parametrize(
+    ("edits", "drops"),
+    [
+        ({"length": 20}, [10, 15]),
+        ({"length": 31}, [20, 30]),
+        ({"length": 25, "drops": [20, 30]}, [20, 30]),
+    ],
+)
+def test_the_users_inherited_drops_shrink_in_a_shorter_preset(make_plan, edits, drops):
     def with_schedule(**schedule):
         return {"training": {"common": {"schedule": schedule}}}
 
     plan = make_plan(
         presets={
             "long": {"base": "paper", **with_schedule(length=40, drops=[20, 30])},
-            "short": {"base": "long", **with_schedule(length=length)},
+            "short": {"base": "long", **with_schedule(**edits)},
         }
     )
 

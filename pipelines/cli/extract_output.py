@@ -27,7 +27,7 @@ from pipelines.features.artifacts.output_settings import (
 from pipelines.io.errors import ConfigError
 from pipelines.io.system import locked_folder
 from pipelines.settings.sections import Section, as_yaml
-from pipelines.video.video_versions import version_of
+from pipelines.video.video_versions import footage_digest
 
 # The command-line option for each key of the settings.
 OPTIONS = {SIZE: "--size", FORMAT: "--format", FLOAT_FORMAT: "--format"}
@@ -86,8 +86,7 @@ class Output:
                 raise self._unknown_settings()
         videos = self._videos.files if self._videos.is_selection else None
         digests = {
-            # The digest's second half would change with the file's time.
-            unquote(key): version_of(str(self._videos.root / file), is_quick=True).digest[:32]
+            unquote(key): footage_digest(self._videos.root / file)
             for key, file in self._videos.files.items()
         }
         self.folder.update(store, videos, self.values, digests)

@@ -11,7 +11,7 @@ from pipelines.io.file_identity import (
     header_digest,
     sampled_digest,
 )
-from pipelines.video.frame_folders import is_raw_stream, rate_file
+from pipelines.video.frame_folders import frames_in, is_raw_stream, rate_file
 
 
 class Version(NamedTuple):
@@ -48,10 +48,22 @@ def version_of(video: str, former: Version = UNKNOWN, is_quick: bool = False) ->
         return UNKNOWN
 
 
-def _read_version(path: Path, status: str, former: Version, is_quick: bool) -> Version:
+def footage_digest(video: Path) -> str:
+    """Return a quick digest that depends on no file's time, and of a folder only on its frames."""
+    try:
+        frames = frames_in(video, with_png=True) if video.is_dir() else None
+        return _read_version(video, status_of(str(video)), UNKNOWN, True, frames).digest[:32]
+    except OSError:
+        return ""
+
+
+def _read_version(
+    path: Path, status: str, former: Version, is_quick: bool, frames: list[Path] | None = None
+) -> Version:
     files, rate = [path], ""
     if is_folder := path.is_dir():
-        files = sorted(file for file in path.iterdir() if file.name[0] != "." and file.is_file())
+        visible = (file for file in path.iterdir() if file.name[0] != "." and file.is_file())
+        files = frames or sorted(visible)
         parts = zip(*(status_of(str(file)).split(";") for file in files), strict=True)
         status = ";".join(digest_of(ascii(part).encode())[:16] for part in parts)
     elif not path.is_file():

@@ -8,7 +8,7 @@ import pytest
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.file_identity import HEADER_BYTES
 from pipelines.video.container import video_seconds
-from pipelines.video.video_versions import is_replaced, version_of
+from pipelines.video.video_versions import footage_digest, is_replaced, version_of
 
 
 @pytest.fixture(autouse=True)
@@ -30,6 +30,19 @@ def test_an_edit_of_one_byte_is_noticed(position, keeps_time):
     os.utime("a.mp4", (1, 1) if keeps_time else (2, 2))
 
     assert is_replaced("a.mp4", version)
+
+
+def test_a_note_beside_frames_is_no_part_of_the_footage():
+    Path("f").mkdir()
+    for number in range(10):
+        Path(f"f/{number}.jpg").write_text("frame")
+    digest = footage_digest(Path("f"))
+
+    Path("f/groundtruth.txt").write_text("10,20,30,40")
+    assert footage_digest(Path("f")) == digest
+
+    Path("f/3.jpg").write_text("another frame")
+    assert footage_digest(Path("f")) != digest
 
 
 @pytest.mark.parametrize(

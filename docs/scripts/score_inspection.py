@@ -70,7 +70,7 @@ def main(work: Path, folders: dict[str, Path]) -> None:
         if by:
             assigned = table.set_index("video")["cluster"][videos].fillna(0)
             clusters.append((name, by, round(adjusted_mutual_info_score(classes, assigned), 3)))
-        features = pd.read_parquet(stem.with_suffix(".parquet")).set_index("video")
+        features = pd.read_parquet(stem.with_suffix(".parquet")).set_index("video_id")
         # The report shows still videos as faults, and not as outliers.
         is_still = table.set_index("video")["remark"][videos].isin(STILL_REMARKS).to_numpy()
         vectors[name] = np.stack(features["embedding"][videos].tolist())[~is_still]

@@ -16,7 +16,6 @@ import numpy as np
 
 from pipelines.io.arrays import FloatArray
 from pipelines.io.atomic import open_locked, remove_locked, sibling
-from pipelines.io.file_identity import size_and_time
 from pipelines.io.system import absolute
 from pipelines.video.video_paths import locator
 from pipelines.video.video_versions import Version, version_of
@@ -89,8 +88,6 @@ class Unfinished[Result: Any]:
     def _is_current(self, video: str, state: str | tuple[Any, ...]) -> bool:
         if isinstance(state, str) or video in self._states:
             return state == self._states.get(video)
-        if [*state] == size_and_time(video):  # Older journals have no digest.
-            return True
         former = Version(*map(str, state))
         return version_of(video, former, is_quick=True).digest == former.digest
 

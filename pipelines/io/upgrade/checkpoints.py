@@ -3,12 +3,10 @@
 import json
 import pickletools
 import zipfile
-from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from pipelines.io.file_identity import digest_of
 from pipelines.io.upgrade.formats import check_format, migrate
 
 State = dict[str, Any]
@@ -45,17 +43,6 @@ FORMAT = len(MIGRATIONS)
 def upgrade_state(path: Path, state: State, initial: State) -> State:
     """Return the content of `last.pt` in the current format; `initial` is a new run's state."""
     return migrate(path, (state, initial), state.get("format", 0), MIGRATIONS)[0]
-
-
-def adopt_folder(folder: Path, code: str, hashed_text: str) -> None:
-    """Rename to `folder` a checkpoint folder of release 0.16, whose hash included a module's name.
-
-    `code` is the command with its version, and `hashed_text` the rest of what is hashed.
-    """
-    for package in ("training", "pretraining", "action_boxes", "student", "events"):
-        text = f"module=pipelines.{package}.{code.partition(' ')[0]};{hashed_text}"
-        with suppress(OSError):
-            folder.with_name(digest_of(text.encode())[:16]).rename(folder)
 
 
 def read_kept_settings(

@@ -29,7 +29,7 @@ from pipelines.io.atomic import atomic_path, rename
 from pipelines.io.errors import ConfigError, PipelineError, raise_machine_error
 from pipelines.io.file_identity import digest_of, size_and_time
 from pipelines.io.progress import CHECKPOINT_SAVED, RESUMED, Progress
-from pipelines.io.upgrade.checkpoints import FORMAT, adopt_folder, upgrade_state
+from pipelines.io.upgrade.checkpoints import FORMAT, upgrade_state
 from pipelines.models.device import arithmetic, is_compilation_enabled
 from pipelines.models.preparation import uncompiled
 from pipelines.models.recomputation import preserved_statistics
@@ -79,7 +79,6 @@ class CheckpointFolder:
         for path in () if content else inputs:
             text += ":".join(map(str, [path, *size_and_time(path)])) + ";"
         self.folder = root / digest_of(text.encode())[:16]
-        adopt_folder(self.folder, identity["code"], text)
         self.path, self._previous = self.folder / "last.pt", self.folder / "previous.pt"
 
     def load(self) -> dict[str, Any] | None:

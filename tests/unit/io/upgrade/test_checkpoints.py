@@ -34,14 +34,6 @@ def test_a_state_of_0_15_stays():
     assert upgrade_state(Path(), state, guess_run().state()) == state
 
 
-def test_a_folder_of_0_16_is_found(tmp_path):
-    (folder := tmp_path / "2dec0b4b858d971e").mkdir()
-    torch.save({"step": 3}, folder / "last.pt")
-    identity = {"code": "finetune 2", "config": "{}", "seed": "0"}
-
-    assert CheckpointFolder(tmp_path, identity, [], "digest").load() == {"step": 3}
-
-
 def test_a_newer_checkpoint_is_refused_and_stays(tmp_path):
     checkpoints = CheckpointFolder(tmp_path, IDENTITY, [])
     checkpoints.save({"format": FORMAT + 1})

@@ -28,13 +28,11 @@ def sample(num_videos: int, size: int = NUM_SAMPLES) -> IntArray:
     return np.random.default_rng(SEED).permutation(num_videos)[:size]
 
 
-def nearest_neighbours(
-    vectors: FloatArray, num_neighbours: int, only_earlier: bool = False
-) -> tuple[IntArray, FloatArray]:
+def nearest_neighbours(vectors: FloatArray, num_neighbours: int) -> tuple[IntArray, FloatArray]:
     """Return the indices (N, K) of the vectors' neighbours, and their dot products.
 
     The search uses an inverted file index, and is exact for up to 4,800 vectors. If there are too
-    few other vectors, or too few earlier ones with `only_earlier`, the similarity is -inf.
+    few other vectors, the similarity is -inf.
     """
     indices = np.zeros((len(vectors), num_neighbours), np.int64)
     similarities = np.full(indices.shape, -np.inf, np.float32)
@@ -42,14 +40,13 @@ def nearest_neighbours(
     quantiser = MiniBatchKMeans(num_cells, max_iter=2, random_state=SEED).fit(vectors)
     blocks = np.array_split(vectors, num_cells)
     cells = np.vstack([_largest(-quantiser.transform(part), NUM_SEARCHED_CELLS) for part in blocks])
-    is_excluded = np.less_equal if only_earlier else np.equal
     for cell in range(num_cells):
         members = np.flatnonzero(cells[:, 0] == cell)
         member_vectors = vectors[members]
         queries = np.flatnonzero((cells == cell).any(axis=1))
         for rows in np.split(queries, range(BLOCK_SIZE, len(queries), BLOCK_SIZE)):
             scores = vectors[rows] @ member_vectors.T
-            scores[is_excluded(rows[:, None], members)] = -np.inf
+            scores[rows[:, None] == members] = -np.inf
             scores = np.hstack([similarities[rows], scores])
             candidates = np.hstack([indices[rows], np.tile(members, (len(rows), 1))])
             best = _largest(scores, num_neighbours)

@@ -13,23 +13,21 @@ def blobs(num_blobs, size, seed=0):
     return normalize(centres + 0.2 * rng.normal(size=centres.shape)).astype(np.float32)
 
 
-@pytest.mark.parametrize("only_earlier", [False, True])
 @pytest.mark.parametrize("cell_size", [300, 3])
-def test_neighbours_are_those_of_a_full_search(monkeypatch, only_earlier, cell_size):
+def test_neighbours_are_those_of_a_full_search(monkeypatch, cell_size):
     monkeypatch.setattr(geometry, "CELL_SIZE", cell_size)
     vectors = blobs(10, 12)
     scores = vectors @ vectors.T
-    scores[np.triu_indices(120) if only_earlier else np.diag_indices(120)] = -np.inf
+    scores[np.diag_indices(120)] = -np.inf
     expected = -np.sort(-scores, axis=1)[:, :3]
 
-    indices, similarities = geometry.nearest_neighbours(vectors, 3, only_earlier)
+    indices, similarities = geometry.nearest_neighbours(vectors, 3)
 
     is_close = expected > 0.9  # Far neighbours may be in cells that are not searched.
     assert is_close.mean() > 0.8
     np.testing.assert_allclose(similarities[is_close], expected[is_close], atol=1e-5)
     pointed_at = np.take_along_axis(scores, indices, axis=1)
     np.testing.assert_allclose(pointed_at[is_close], expected[is_close], atol=1e-5)
-    assert np.isinf(similarities[np.isinf(expected)]).all()
 
 
 def test_five_similar_outliers_do_not_hide_each_other_among_varied_videos():

@@ -87,7 +87,7 @@ def by_group(tallies: Iterable[Tally], groups: Iterable[str]) -> list[Tally]:
 def agreement(tallies: Sequence[Tally]) -> Agreement:
     """Compute the metrics and their confidence intervals from the counts per recording group."""
     ratios, num_true = _list_ratios(tallies), _count_true(tallies)
-    num_detected = min(num_true, ratios[3][:, 1].sum())  # The trials of the precision.
+    num_detected = min(num_true, float(ratios[3][:, 1].sum()))  # The trials of the precision.
     sample_sizes = num_true, num_true, num_true, num_detected, num_true
     return Agreement(*map(_measure, ratios, sample_sizes, strict=True))
 

@@ -1,3 +1,4 @@
+import msgspec
 import numpy as np
 import pytest
 
@@ -54,3 +55,9 @@ def test_recordings_that_agree_by_chance_prove_nothing():
     assert measured.recall.value == measured.precision.value == 50
     assert measured.recall.low < 15
     assert measured.recall.high > 85
+
+
+def test_scores_can_be_stored_with_fewer_detections_than_events():
+    measured = agreement([counted([Event(0, 2, "hop")])] * 3)
+
+    assert msgspec.json.decode(msgspec.json.encode(measured), type=type(measured)) == measured

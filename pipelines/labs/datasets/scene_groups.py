@@ -16,6 +16,7 @@ from pipelines.io.csv_rows import composed
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.file_identity import sampled_digest
 from pipelines.labs.annotations.annotation_table import Rows
+from pipelines.video.datasets.ucf101 import official_group
 
 if TYPE_CHECKING:
     from pipelines.video.scenes import Pair, SceneDescriptor
@@ -62,7 +63,8 @@ def infer_groups(
 ) -> None:
     """Fill in the group of those `clips` that have a label and no group, in place.
 
-    A clip that resembles a scene in `rows` gets that scene's group. Unreadable clips get none.
+    A clip that resembles an inferred scene or an official group of UCF101 in `rows` gets that
+    group. Unreadable clips get none.
     `copies` are sets of identical clips, each of which gets one group, preferably an existing one.
     """
     blank = {clip for clip in clips if rows[clip]["label"] and not named_group(rows, clip)}
@@ -73,7 +75,11 @@ def infer_groups(
     if new := sorted(blank - originals.keys(), key=composed):
         from pipelines.video.scenes import find_scenes
 
-        known = [clip for clip, row in rows.items() if scene_of(row.get("group"))]
+        known = [
+            clip
+            for clip, row in rows.items()
+            if (group := row.get("group")) and (scene_of(group) or group == official_group(clip))
+        ]
         descriptors = describe_scenes(root, [*known, *new])
         order = [*descriptors]
         groups = [rows[clip]["group"] for clip in known if clip in descriptors]

@@ -72,6 +72,21 @@ def assert_follow(rows, scenes):
 
 
 @pytest.mark.slow
+def test_a_renamed_clip_joins_the_official_group_of_its_scene():
+    scenes = {}
+    for scene in range(6):
+        label = "ab"[scene % 2]
+        name = f"{label}/v_{label}_g0{scene}_c01.avi"
+        Path("clips", film(label, scene, 0)).rename(f"clips/{name}")
+        scenes |= {name: scene, film(label, scene, 1): scene}
+
+    rows, _ = updated()
+
+    assert_follow(rows, scenes)
+    assert not any(scene_of(row["group"]) for row in rows.values())
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("is_grey", [False, True])
 @pytest.mark.parametrize("has_table", [False, True])
 def test_clips_of_one_scene_stay_on_one_side(is_grey, has_table):

@@ -33,6 +33,7 @@ from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.studies.event_labels import EventTable, read_editable, read_rows
 from pipelines.labs.studies.search_tables import SearchTable
 from pipelines.labs.studies.study import StudySource
+from pipelines.labs.studies.study_scope import RECUT
 from pipelines.labs.studies.study_videos import is_same_entry, locate
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell
@@ -56,14 +57,15 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
             f"{options.root}: expected the annotated recordings that the model was trained on, "
             "found none. Give that folder in --into"
         )
-    recordings = _read_review(review, moved_videos)
+    recordings, recut = _read_review(review, moved_videos)
     out = sibling(_choose_folder(options) / review.name, _name_table(review))
     check_replaceable(out, SIGNATURE)
     in_training = defaultdict[tuple[str, str], list[Observation]](list)
     for source in dataset.sources.values():
         in_training[_identify(source.name)] += source.observations
     earlier = [part for part in chain(*in_training.values()) if is_same_entry(part.file, out)]
-    _check_same_review(out, earlier, recordings)
+    uncut = (part for part in earlier if _identify(part.video) not in recut)
+    _check_same_review(out, uncut, recordings)
     rounds = SearchTable(review).list_earlier() if read_sidecar(review) else {}
     continued = {_name_table(path): is_unedited for path, is_unedited in rounds.items()}
     overlaps = _Overlaps(out, continued)
@@ -251,11 +253,15 @@ def _identify(video: str) -> tuple[str, str]:
     return Path(video).name, video_digest(Path(video))
 
 
-def _read_review(review: Path, moved_videos: Sequence[str]) -> list[ScoredRecording]:
-    recordings = []
+def _read_review(
+    review: Path, moved_videos: Sequence[str]
+) -> tuple[list[ScoredRecording], set[tuple[str, str]]]:
+    """Return the reviewed recordings, and the identities of those that were cut since."""
+    recordings, recut = [], set()
     if review.exists():
         study = read_observations(StudySource(review, videos=moved_videos))
         warn_of_skipped(study.skipped)
+        recut = {_identify(video) for video, reason in study.skipped.items() if reason == RECUT}
         recordings = [
             recording for recording in study.recordings if recording.observations[0].review
         ]
@@ -266,7 +272,7 @@ def _read_review(review: Path, moved_videos: Sequence[str]) -> list[ScoredRecord
         raise ConfigError(
             f"{review}: {listed(missing, 3)} not found; give their folder in --videos"
         )
-    return recordings
+    return recordings, recut
 
 
 def _choose_folder(options: CsvOptions) -> Path:

@@ -12,7 +12,7 @@ from pipelines.labs.annotations.assumptions import Assumption, reporting_assumpt
 from pipelines.labs.annotations.observation import Observation, behaviour_of
 from pipelines.labs.annotations.observed_table import list_subjects
 from pipelines.labs.annotations.sheets import EventFile
-from pipelines.labs.annotations.skipped import Skipped, name_animal
+from pipelines.labs.annotations.skipped import Skipped, name_animal, skipped_notes
 from pipelines.labs.annotations.table_names import recording_name
 from pipelines.labs.observations.scored_recording import ScoredRecording
 from pipelines.labs.observations.subjects import (
@@ -73,9 +73,8 @@ def read_observations(
         answers = study.answers
         if not study.recordings:
             answers.check_answered()
-            raise DatasetError(
-                f"{source.path}: expected events of one or more recordings, found none"
-            )
+            problem = f"{source.path}: expected events of one or more recordings, found none"
+            raise DatasetError("\n".join([problem, *skipped_notes(study.skipped)[:3]]))
         durations, unusable = _measure_durations(study, source, assumptions)
         behaviours, by_video = study.list_behaviours(), {}
         for name, duration in [*durations.items()]:

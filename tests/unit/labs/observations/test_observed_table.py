@@ -233,6 +233,19 @@ def test_an_added_class_is_observed_where_somebody_looked_for_it(marks, rows, cl
     assert trained_on("train")["old"].unobserved_spans("", SECONDS) == {"dig": [(0, SECONDS)]}
 
 
+@pytest.mark.slow
+def test_the_copied_labels_of_a_video_that_was_cut_are_removed(clip):
+    path = review("events", mark("a.avi"), mark("b.avi"))
+    write("train/annotations.csv", "old.avi,1,2,groom,")
+    shutil.copy(clip, "train/old.avi")
+    add_reviewed(path, CsvOptions(root="train"))
+    write_clip(Path("a.avi"), "down", SECONDS - 2)
+
+    add_reviewed(path, CsvOptions(root="train"))
+
+    assert trained_on("train").keys() == {"old", "b"}
+
+
 def test_an_added_class_outside_the_marks_is_reported(caplog):
     assert budget(review("events", ("a.avi", 5, 7, "dig", "added")), "dig") == []
     assert "dig at 5" in caplog.text

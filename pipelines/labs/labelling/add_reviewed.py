@@ -33,7 +33,6 @@ from pipelines.labs.studies.annotation_files import USUAL_TABLE
 from pipelines.labs.studies.event_labels import EventTable, read_editable, read_rows
 from pipelines.labs.studies.search_tables import SearchTable
 from pipelines.labs.studies.study import StudySource
-from pipelines.labs.studies.study_scope import RECUT
 from pipelines.labs.studies.study_videos import is_same_entry, locate
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.video_files import path_cell
@@ -57,15 +56,14 @@ def add_reviewed(events: Path, options: CsvOptions, moved_videos: Sequence[str] 
             f"{options.root}: expected the annotated recordings that the model was trained on, "
             "found none. Give that folder in --into"
         )
-    recordings, recut = _read_review(review, moved_videos)
+    recordings = _read_review(review, moved_videos)
     out = sibling(_choose_folder(options) / review.name, _name_table(review))
     check_replaceable(out, SIGNATURE)
     in_training = defaultdict[tuple[str, str], list[Observation]](list)
     for source in dataset.sources.values():
         in_training[_identify(source.name)] += source.observations
     earlier = [part for part in chain(*in_training.values()) if is_same_entry(part.file, out)]
-    uncut = (part for part in earlier if _identify(part.video) not in recut)
-    _check_same_review(out, uncut, recordings)
+    _check_same_review(out, earlier, recordings)
     rounds = SearchTable(review).list_earlier() if read_sidecar(review) else {}
     continued = {_name_table(path): is_unedited for path, is_unedited in rounds.items()}
     overlaps = _Overlaps(out, continued)
@@ -110,8 +108,8 @@ def _check_same_review(
             part.behaviours and classes.isdisjoint(part.behaviours)
         ):
             raise ConfigError(
-                f"{out} has labels of {part.video}, from another review. Rename it to keep both, "
-                "or delete it"
+                f"{out} has labels of {part.video} that this review lacks or skips. If they are "
+                "from another review, rename it to keep both. If the video was cut, delete it"
             )
 
 
@@ -253,15 +251,11 @@ def _identify(video: str) -> tuple[str, str]:
     return Path(video).name, video_digest(Path(video))
 
 
-def _read_review(
-    review: Path, moved_videos: Sequence[str]
-) -> tuple[list[ScoredRecording], set[tuple[str, str]]]:
-    """Return the reviewed recordings, and the identities of those that were cut since."""
-    recordings, recut = [], set()
+def _read_review(review: Path, moved_videos: Sequence[str]) -> list[ScoredRecording]:
+    recordings = []
     if review.exists():
         study = read_observations(StudySource(review, videos=moved_videos))
         warn_of_skipped(study.skipped)
-        recut = {_identify(video) for video, reason in study.skipped.items() if reason == RECUT}
         recordings = [
             recording for recording in study.recordings if recording.observations[0].review
         ]
@@ -272,7 +266,7 @@ def _read_review(
         raise ConfigError(
             f"{review}: {listed(missing, 3)} not found; give their folder in --videos"
         )
-    return recordings, recut
+    return recordings
 
 
 def _choose_folder(options: CsvOptions) -> Path:

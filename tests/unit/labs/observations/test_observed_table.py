@@ -234,13 +234,16 @@ def test_an_added_class_is_observed_where_somebody_looked_for_it(marks, rows, cl
 
 
 @pytest.mark.slow
-def test_the_copied_labels_of_a_video_that_was_cut_are_removed(clip):
+def test_the_copied_labels_of_a_video_that_was_cut_are_named(clip):
     path = review("events", mark("a.avi"), mark("b.avi"))
     write("train/annotations.csv", "old.avi,1,2,groom,")
     shutil.copy(clip, "train/old.avi")
     add_reviewed(path, CsvOptions(root="train"))
     write_clip(Path("a.avi"), "down", SECONDS - 2)
 
+    with pytest.raises(PipelineError, match=r"from_events_reviewed\.csv has labels of .*a\.avi"):
+        add_reviewed(path, CsvOptions(root="train"))
+    Path("train/from_events_reviewed.csv").unlink()
     add_reviewed(path, CsvOptions(root="train"))
 
     assert trained_on("train").keys() == {"old", "b"}

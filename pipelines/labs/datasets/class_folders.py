@@ -250,10 +250,12 @@ def _may_be_class(folder: str) -> bool:
 def recordings_of(paths: Collection[str], options: CsvOptions) -> dict[str, str]:
     """Extract each clip's recording name from its path with the `recording` regex setting.
 
-    Without that setting, only the official names of UCF101 give recordings.
+    Without that setting, the official names of UCF101 give recordings if all clips have one.
+    Otherwise scenes must be inferred, since a clip of another name may be of the same recording.
     """
     if not options.recording:
-        return {path: group for path in paths if (group := official_group(path))}
+        groups = {path: official_group(path) for path in paths}
+        return groups if all(groups.values()) else {}
     try:
         pattern = re.compile(options.recording)
     except re.error as error:

@@ -10,6 +10,7 @@ from pipelines.io.errors import listed
 from pipelines.labs.annotations.annotation_table import ROLE, Rows
 from pipelines.labs.datasets.clip_columns import Columns
 from pipelines.labs.datasets.folds import draw_roles, num_folds_of
+from pipelines.labs.datasets.scene_groups import official_groups
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.identical_clips import identical_clips
 
@@ -43,7 +44,8 @@ def draw_with_copies(
     _warn_of_differences(rows, copies)
     old = rows.keys() - {*new}
     merged = _merge_groups(rows, old, copies)
-    for names in units.values():
+    official = official_groups({clip: row.get("group", "") for clip, row in rows.items()}, options)
+    for names in (*units.values(), official):
         coarser = _merge_groups(merged, old, _by_subject(rows, old, names))
         if num_folds_of(coarser) > 1:
             merged = coarser

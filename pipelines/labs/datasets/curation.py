@@ -36,7 +36,12 @@ from pipelines.labs.datasets.class_folders import clips_in_folders
 from pipelines.labs.datasets.clip_columns import animals
 from pipelines.labs.datasets.csv_adapter import annotated_recordings, table_path
 from pipelines.labs.datasets.folds import draw_roles
-from pipelines.labs.datasets.scene_groups import infer_groups, named_group, scene_of
+from pipelines.labs.datasets.scene_groups import (
+    infer_groups,
+    named_group,
+    official_groups,
+    scene_of,
+)
 from pipelines.labs.datasets.table_draft import units_of
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.related_videos import Relations, merge_sets
@@ -160,10 +165,13 @@ def _group(
         infer_groups(Path(), units, [video for video in new if rows[video][KEEP] == YES])
     for video, unit in units.items():
         by_group[unit["group"] or video].append(video)
+    groups = {video: row["group"] for video, row in rows.items()}
+    for video, name in official_groups(groups, options).items():
+        by_group[name].append(video)
     merge_sets(sets, [*by_group.values(), *linked])
     for videos in sets.subsets():
-        groups = {units[video]["group"] for video in videos} - {""}
-        name = min(groups, key=lambda group: (bool(scene_of(group)), group), default="")
+        names = {units[video]["group"] for video in videos} - {""}
+        name = min(names, key=lambda group: (bool(scene_of(group)), group), default="")
         for video in videos:
             units[video]["group"] = name or (min(videos) if len(videos) > 1 else "")
             if video in new:

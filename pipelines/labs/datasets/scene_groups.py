@@ -16,6 +16,7 @@ from pipelines.io.csv_rows import composed
 from pipelines.io.errors import UnreadableVideoError
 from pipelines.io.file_identity import sampled_digest
 from pipelines.labs.annotations.annotation_table import Rows
+from pipelines.settings.datasets import CsvOptions
 from pipelines.video.datasets.ucf101 import official_group
 
 if TYPE_CHECKING:
@@ -97,6 +98,19 @@ def named_group(rows: Rows, clip: str) -> str:
     """Return a clip's group; "" if the group is a clip's path, which only links duplicates."""
     group = rows[clip].get("group", "")
     return "" if group in rows else group
+
+
+def official_groups(groups: Mapping[str, str], options: CsvOptions) -> dict[str, str]:
+    """Return the groups in the official names of UCF101, which also link clips of other scenes.
+
+    `groups` are the table's. A clip is left out if the user has named another group for it.
+    """
+    names = {} if options.recording else {clip: official_group(clip) for clip in groups}
+    return {
+        clip: name
+        for clip, name in names.items()
+        if name and ((group := groups[clip]) in ("", name) or group in groups or scene_of(group))
+    }
 
 
 def describe_scenes(root: Path, clips: Sequence[str]) -> dict[str, SceneDescriptor]:

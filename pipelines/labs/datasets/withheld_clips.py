@@ -18,7 +18,13 @@ from pipelines.io.file_identity import file_state
 from pipelines.labs.annotations.annotation_table import AnnotationTable, Rows
 from pipelines.labs.datasets.class_folders import DECLARATION, INDEPENDENT, recordings_of
 from pipelines.labs.datasets.clip_columns import find_units
-from pipelines.labs.datasets.scene_groups import CACHE_VERSION, infer_groups, is_divided, scene_of
+from pipelines.labs.datasets.scene_groups import (
+    CACHE_VERSION,
+    infer_groups,
+    is_divided,
+    official_groups,
+    scene_of,
+)
 from pipelines.settings.datasets import CsvOptions
 from pipelines.video.datasets.listing import Listing
 from pipelines.video.datasets.listing_cache import Digests, read_cache, write_cache
@@ -189,7 +195,15 @@ def _find_origins(
     }
     for clip in scenes.keys() - origins.keys():
         origins[clip].append(scenes[clip])
+    for clip, name in official_groups(groups, options).items():
+        origins[clip].append(Origin(GROUP, name))
     shared = find_shared(dataset, options.root, states, options.recording == INDEPENDENT)
+    _add_shared_footage(origins, shared)
+    undivided = {name for name in cameras if name and not is_divided(name)}
+    return origins, scenes, {c: name for c, name in inferred.items() if name in undivided}
+
+
+def _add_shared_footage(origins: defaultdict[str, list[Origin]], shared: Relations) -> None:
     # The clips of one compilation are unrelated, so these pairs pass on no other origin.
     for pair in (*shared.parts, *shared.overlaps):
         for clip in pair:
@@ -197,8 +211,6 @@ def _find_origins(
     for copies in shared.copies:
         joint = [Origin(CONTENT, copies[0]), *chain(*(origins[clip] for clip in copies))]
         origins.update(dict.fromkeys(copies, joint))
-    undivided = {name for name in cameras if name and not is_divided(name)}
-    return origins, scenes, {c: name for c, name in inferred.items() if name in undivided}
 
 
 def _fixed_cameras(scenes: Mapping[str, str], labels: Mapping[str, str]) -> set[str]:

@@ -72,18 +72,37 @@ def assert_follow(rows, scenes):
 
 
 @pytest.mark.slow
-def test_a_renamed_clip_joins_the_official_group_of_its_scene():
-    scenes = {}
-    for scene in range(6):
-        label = "ab"[scene % 2]
-        name = f"{label}/v_{label}_g0{scene}_c01.avi"
+@pytest.mark.parametrize("has_two_runs", [False, True])
+def test_an_official_group_stays_with_the_renamed_clips_of_its_scenes(has_two_runs):
+    groups = {film("ab"[group % 2], group, 1): group for group in range(6)}
+    if has_two_runs:
+        updated()
+    for scene in range(12):
+        label, group = "ab"[scene % 2], scene % 6
+        name = f"{label}/v_{label}_g0{group}_c0{1 + scene // 6}.avi"
         Path("clips", film(label, scene, 0)).rename(f"clips/{name}")
-        scenes |= {name: scene, film(label, scene, 1): scene}
+        groups[name] = group
 
     rows, _ = updated()
 
-    assert_follow(rows, scenes)
-    assert not any(scene_of(row["group"]) for row in rows.values())
+    roles = {
+        (groups[clip], *(role for name, role in row.items() if name.startswith("split")))
+        for clip, row in rows.items()
+    }
+    assert len(roles) == 6
+
+
+@pytest.mark.slow
+def test_a_clip_of_another_name_changes_no_row_of_official_clips():
+    for group in range(6):
+        label = "ab"[group % 2]
+        Path("clips", film(label, group, 0)).rename(f"clips/{label}/v_{label}_g0{group}_c01.avi")
+    before, _ = updated()
+    film("a", 0, 1)
+
+    rows, _ = updated()
+
+    assert before.items() < rows.items()
 
 
 @pytest.mark.slow

@@ -109,7 +109,8 @@ def _check_same_review(
         ):
             raise ConfigError(
                 f"{out} has labels of {part.video} that this review lacks or skips. If they are "
-                "from another review, rename it to keep both. If the video was cut, delete it"
+                f"from another review, rename {out.name} to keep both. If they predate a cut of "
+                f"the video, delete {out.name}"
             )
 
 

@@ -24,6 +24,7 @@ from pipelines.labs.datasets.class_folders import (
 from pipelines.labs.datasets.clip_columns import animals, ask_about_labels, question_on_times
 from pipelines.labs.datasets.csv_adapter import annotated_recordings, table_path
 from pipelines.labs.datasets.follow_clips import FollowedTable
+from pipelines.labs.datasets.scene_groups import official_groups
 from pipelines.labs.datasets.table_draft import describe_missing
 from pipelines.labs.datasets.table_sync import TableSync
 from pipelines.labs.datasets.user_table import check_user_table
@@ -76,7 +77,7 @@ def clips_and_remarks(
         remarks += followed.messages
         if not followed.stored and not options.recording:
             ungroup_test_folders(rows, folder.class_folder)
-    recordings = recordings_of(rows, options)
+    recordings = recordings_of(rows, options) or official_groups(dict.fromkeys(rows, ""), options)
     clips = [
         LabelledClip(root / clip, row["label"], row.get("group") or recordings.get(clip, ""))
         for clip, row in sorted(rows.items())

@@ -76,11 +76,7 @@ def infer_groups(
     if new := sorted(blank - originals.keys(), key=composed):
         from pipelines.video.scenes import find_scenes
 
-        known = [
-            clip
-            for clip, row in rows.items()
-            if (group := row.get("group")) and (scene_of(group) or group == official_group(clip))
-        ]
+        known = list_grouped_by_scene(rows)
         descriptors = describe_scenes(root, [*known, *new])
         order = [*descriptors]
         groups = [rows[clip]["group"] for clip in known if clip in descriptors]
@@ -92,6 +88,15 @@ def infer_groups(
                 rows[order[index]]["group"] = name
     for clip, original in originals.items():
         rows[clip]["group"] = rows[original].get("group", "")
+
+
+def list_grouped_by_scene(rows: Rows) -> list[str]:
+    """Return the clips whose group a similar clip may join: a scene, or their official group."""
+    return [
+        clip
+        for clip, row in rows.items()
+        if (group := row.get("group")) and (scene_of(group) or group == official_group(clip))
+    ]
 
 
 def named_group(rows: Rows, clip: str) -> str:
@@ -106,10 +111,12 @@ def official_groups(groups: Mapping[str, str], options: CsvOptions) -> dict[str,
     `groups` are the table's. A clip is left out if the user has named another group for it.
     """
     names = {} if options.recording else {clip: official_group(clip) for clip in groups}
+    # A clip may have joined the official group that it resembles, or be linked to its duplicate.
+    automatic = {"", *names.values(), *groups}
     return {
         clip: name
         for clip, name in names.items()
-        if name and ((group := groups[clip]) in ("", name) or group in groups or scene_of(group))
+        if name and (groups[clip] in automatic or scene_of(groups[clip]))
     }
 
 

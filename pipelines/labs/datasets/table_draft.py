@@ -24,6 +24,7 @@ from pipelines.labs.datasets.folds import has_role
 from pipelines.labs.datasets.scene_groups import (
     describe_groups,
     infer_groups,
+    list_grouped_by_scene,
     named_group,
     scene_of,
 )
@@ -40,9 +41,10 @@ def assign_groups(rows: Rows, to: Iterable[str], options: CsvOptions) -> None:
 
 
 def extend_scenes(rows: Rows, clips: Collection[str], options: CsvOptions) -> Copies:
-    """Infer scenes for `clips` if the table uses inferred groups; return sets of duplicates."""
+    """Infer scenes for `clips` if groups are inferred or official; return sets of duplicates."""
     copies = labelled_copies(Path(options.root), rows, clips)
-    if any(scene_of(row.get("group")) for row in rows.values()):
+    has_scenes = any(scene_of(row.get("group")) for row in rows.values())
+    if has_scenes or (not options.recording and list_grouped_by_scene(rows)):
         infer_groups(Path(options.root), rows, clips, copies)
     return copies
 

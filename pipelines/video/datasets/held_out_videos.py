@@ -65,8 +65,9 @@ def shown_clips(
     clip_ids = {clip.video_id for clip in clips.files}
     by_group = defaultdict[str, set[str]](set)
     for clip in labelled:
-        if clip.group and clip.video_id in clip_ids:
-            by_group[clip.group].add(clip.video_id)
+        if clip.video_id in clip_ids:
+            for group in filter(None, (clip.group, official_group(clip.path))):
+                by_group[group].add(clip.video_id)
     named = [
         (video.video_id, clip_id)
         for video in videos.files

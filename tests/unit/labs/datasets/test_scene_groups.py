@@ -93,16 +93,17 @@ def test_an_official_group_stays_with_the_renamed_clips_of_its_scenes(has_two_ru
 
 
 @pytest.mark.slow
-def test_a_clip_of_another_name_changes_no_row_of_official_clips():
+def test_an_added_clip_of_another_name_joins_the_official_group_of_its_scene():
     for group in range(6):
         label = "ab"[group % 2]
         Path("clips", film(label, group, 0)).rename(f"clips/{label}/v_{label}_g0{group}_c01.avi")
     before, _ = updated()
-    film("a", 0, 1)
+    added = film("a", 0, 1)
 
     rows, _ = updated()
 
     assert before.items() < rows.items()
+    assert rows[added]["group"] == "a_g00"
 
 
 @pytest.mark.slow

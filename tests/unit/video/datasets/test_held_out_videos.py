@@ -51,6 +51,13 @@ def leaking_by_name(videos, clips, recording=""):
     return leaking_videos(searched, labelled, clips, TestClips(".", "s", recording))
 
 
+def test_the_official_group_of_a_test_clip_leaks_whatever_its_scene():
+    clips = [video("a/v_a_g01_c01.avi", "x", group="inferred_scene_1", role="test")]
+    videos = [video("v_a_g01_c02.avi", "1", 99), video("v_a_g02_c01.avi", "2", 99)]
+
+    assert leaking_by_name(videos, clips) == {"v_a_g01_c02.avi"}
+
+
 def test_exact_copies_and_named_recordings_leak():
     clips = [
         video("a/day3/x.avi", "x", group="day3", role="test"),

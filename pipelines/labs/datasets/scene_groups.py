@@ -65,7 +65,7 @@ def infer_groups(
     """Fill in the group of those `clips` that have a label and no group, in place.
 
     A clip that resembles an inferred scene or an official group of UCF101 in `rows` gets that
-    group. Unreadable clips get none.
+    group. Unreadable clips get none, nor do those that resemble several official groups.
     `copies` are sets of identical clips, each of which gets one group, preferably an existing one.
     """
     blank = {clip for clip in clips if rows[clip]["label"] and not named_group(rows, clip)}
@@ -160,6 +160,9 @@ def _name_groups(
         # A scene may match several existing groups. Those can't be merged, so its new clips join
         # the most similar group.
         old = {*scene} - {*new}
+        # Official groups often share a scene. Without a group, `withhold_leaks` checks that scene.
+        if len({known[index] for index in old if not scene_of(known[index])}) > 1:
+            continue
         nearest = (p.first for p in pairs if p.first in old and p.second in new)
         if not old:
             last_scene += 1

@@ -93,17 +93,19 @@ def test_an_official_group_stays_with_the_renamed_clips_of_its_scenes(has_two_ru
 
 
 @pytest.mark.slow
-def test_an_added_clip_of_another_name_joins_the_official_group_of_its_scene():
-    for group in range(6):
+@pytest.mark.parametrize(("scene", "expected"), [(2, "a_g02"), (0, "")])
+def test_an_added_clip_joins_the_only_official_group_of_its_scene(scene, expected):
+    for group in range(7):  # The first and the last share a scene.
         label = "ab"[group % 2]
-        Path("clips", film(label, group, 0)).rename(f"clips/{label}/v_{label}_g0{group}_c01.avi")
+        clip = Path("clips", film(label, group % 6, 2 * (group // 6)))
+        clip.rename(f"clips/{label}/v_{label}_g0{group}_c01.avi")
     before, _ = updated()
-    added = film("a", 0, 1)
+    added = film("a", scene, 1)
 
     rows, _ = updated()
 
     assert before.items() < rows.items()
-    assert rows[added]["group"] == "a_g00"
+    assert rows[added]["group"] == expected
 
 
 @pytest.mark.slow

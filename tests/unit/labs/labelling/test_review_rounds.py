@@ -201,6 +201,7 @@ def test_spreadsheet_edits_of_the_search_reach_the_review():
 def test_a_recording_that_has_grown_gets_its_new_detections(is_legacy):
     correct()
     write_clip(Path(VIDEO), "down", 30)
+    Path("study.yaml").write_text(f"unusable_videos:\n  {VIDEO}: same_video\n")
     assert VIDEO in str(time_budget(REVIEW).attrs["assumptions"])
     write_search(EVENTS, searched(VIDEO, *DETECTED, (22, 28, "groom", 0.9), seconds=30))
     if is_legacy:

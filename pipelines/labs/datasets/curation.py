@@ -175,7 +175,7 @@ def _group(
         for video in videos:
             units[video]["group"] = name or (min(videos) if len(videos) > 1 else "")
             if video in new:
-                rows[video]["group"] = rows[video]["group"] or units[video]["group"]
+                rows[video]["group"] = rows[video]["group"] or name
     return units, sets.subsets()
 
 

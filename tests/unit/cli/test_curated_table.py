@@ -15,11 +15,14 @@ from pipelines.cli.train import read_dataset_options, write_settings
 from pipelines.io.curated_table import cell_of, kept_videos
 from pipelines.io.errors import DatasetError
 from pipelines.labs.annotations.annotation_table import read_annotations
+from pipelines.labs.datasets import curation
 from pipelines.labs.datasets.random_splits import update_annotations
 from pipelines.labs.labelling.labelled_clips import ClipFolder
 from pipelines.runner.datasets.catalog import list_videos
 from pipelines.runner.offline import read_quietly
+from pipelines.settings.datasets import CsvOptions
 from pipelines.video import video_paths
+from pipelines.video.related_videos import Relations
 from tests.footage import footage, write
 from tests.searches import motion as run
 
@@ -179,3 +182,17 @@ def test_an_unclear_or_empty_selection_is_refused(keep, fact):
 
     with pytest.raises(DatasetError, match=fact):
         kept_videos(TABLE)
+
+
+def test_copies_without_a_group_get_no_path_that_would_pass_for_one(monkeypatch):
+    monkeypatch.setattr(curation, "infer_groups", lambda *_: None)  # As for an ambiguous scene.
+    videos = [f"clips/{'ab'[seed % 2]}/{seed}.avi" for seed in range(6)]
+    for seed, video in enumerate(videos):
+        write(Path(video), footage(seed, 0.5))
+    relations = Relations([[videos[0], videos[2]]], [], [])
+    earlier, is_usable = curation.read_earlier(TABLE), dict.fromkeys(videos, True)
+
+    rows, _ = curation.curate(TABLE, earlier, is_usable, relations, CsvOptions(root="clips"))
+
+    assert {row["group"] for row in rows.values()} == {""}
+    assert rows[videos[0]]["split1"] == rows[videos[2]]["split1"]

@@ -76,10 +76,10 @@ def infer_groups(
     if new := sorted(blank - originals.keys(), key=composed):
         from pipelines.video.scenes import find_scenes
 
-        known = list_grouped_by_scene(rows)
-        descriptors = describe_scenes(root, [*known, *new])
+        grouped_clips = list_grouped_by_scene(rows)
+        descriptors = describe_scenes(root, [*grouped_clips, *new])
         order = [*descriptors]
-        groups = [rows[clip]["group"] for clip in known if clip in descriptors]
+        groups = [rows[clip]["group"] for clip in grouped_clips if clip in descriptors]
         if len(order) > len(groups):
             scenes, pairs = find_scenes([*descriptors.values()], len(groups))
             labels = [rows[clip]["label"] for clip in order]
@@ -106,9 +106,9 @@ def named_group(rows: Rows, clip: str) -> str:
 
 
 def official_groups(groups: Mapping[str, str], options: CsvOptions) -> dict[str, str]:
-    """Return the groups in the official names of UCF101, which also link clips of other scenes.
+    """Map clips with official names of UCF101 to their groups: v_Archery_g01_c03 to Archery_g01.
 
-    `groups` are the table's. A clip is left out if the user has named another group for it.
+    `groups` has each clip's group in the table. Clips whose group the user has named are left out.
     """
     names = {} if options.recording else {clip: official_group(clip) for clip in groups}
     # A clip may have joined the official group that it resembles, or be linked to its duplicate.
@@ -157,12 +157,11 @@ def _name_groups(
     for scene in scenes:
         if not (new := [index for index in scene if index >= len(known)]):
             continue
-        # A scene may match several existing groups. Those can't be merged, so its new clips join
-        # the most similar group.
         old = {*scene} - {*new}
         # Official groups often share a scene. Without a group, `withhold_leaks` checks that scene.
         if len({known[index] for index in old if not scene_of(known[index])}) > 1:
             continue
+        # Stored scenes can't be merged, so new clips that match several join the most similar.
         nearest = (p.first for p in pairs if p.first in old and p.second in new)
         if not old:
             last_scene += 1

@@ -173,7 +173,8 @@ def test_a_table_in_half_precision_is_searched():
     embed("videos", TABLE)
     before = [hit.video for hit in hits()]
 
-    edit(lambda rows: rows.assign(embedding=[one.astype("float16") for one in rows["embedding"]]))
+    vectors = [vector.astype("float16") for vector in pd.read_parquet(TABLE)["embedding"]]
+    edit(lambda rows: rows.assign(embedding=vectors))
 
     assert [hit.video for hit in hits()] == before
 

@@ -578,8 +578,9 @@ def test_a_search_of_a_vanished_folder_is_not_credited_to_another_video(name, le
 )
 def test_a_video_that_was_cut_after_its_search_can_be_skipped(answer, totals):
     add_video("b")
-    found = searched("lab/a.avi", (1, 3, "groom", 0.9)), searched("lab/b.avi", (1, 2, "groom", 0.9))
-    write_search("lab/found.csv", *found, classes=["groom"])
+    cut_recording = searched("lab/a.avi", (1, 3, "groom", 0.9))
+    whole_recording = searched("lab/b.avi", (1, 2, "groom", 0.9))
+    write_search("lab/found.csv", cut_recording, whole_recording, classes=["groom"])
     write_film(Path("lab/a.avi"), greys(30), fps=2)
 
     assert answered(budget, answer) == totals

@@ -212,7 +212,7 @@ class Usage:
         elif method in FEATURE_ROWS:
             yield from ("looks", "evaluation.labels", "validation")
         elif method == STUDENT:
-            yield from (STUDENT, "image_teacher.network", "image_teacher.side_px", "timed_pairs")
+            yield from (STUDENT, "image_teacher.network", "image_teacher.side_px")
             yield from ("looks", "evaluation.labels", "validation")
         elif method == "idt_svm":
             yield from (

@@ -3,7 +3,6 @@
 base: demo
 compare: [motion_and_looks, motionfit, random]
 looks: facebook/dinov2-small
-timed_pairs: false # As in docs/results.md. UCF101 has only 25 and 30 fps.
 frames: {size: [56, 75], target_fps: 6.25, max_frames: 50} # Only the first 8 seconds.
 motion:
   flow: {tvl1: {lambda_: 0.15, num_warps: 3, epsilon: 0.02}}

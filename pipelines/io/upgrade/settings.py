@@ -72,8 +72,15 @@ def upgrade_settings(path: object, config: Config, text: str = "") -> Config:
     config = migrate(path, config, stored_format, MIGRATIONS)
     # Releases 0.4 to 0.15 added this key to the config.yaml of projects from release 0.1.
     config.pop("legacy_motion", None)
-    for preset in _section(config, "presets"):  # The settings of release 0.16's rule export_flow.
-        _section(_section(config["presets"], preset), "motion").pop("export", None)
+    for name in _section(config, "presets"):
+        preset = _section(config["presets"], name)
+        _section(preset, "motion").pop("export", None)  # For release 0.16's rule export_flow.
+        if str(preset.pop("timed_pairs", "")).lower() == "false":  # Up to release 0.17.
+            raise ConfigError(
+                f"{path}: the preset {name} has `timed_pairs: false`, but students and video "
+                "networks now always pair frames by time. Delete that line. Finished ones are then "
+                "trained again, unless you use the profile `frozen`; exported models still work"
+            )
     if str(config.pop("legacy_recipes", "")).lower() == "true":  # --config gives text.
         raise ConfigError(
             f"{path}: `legacy_recipes: true` asks for the recipes of release 0.9, which differed "

@@ -40,7 +40,7 @@ class FoldVideoNetwork(NamedTuple):
     graph: bytes  # ONNX, from inputs (steps, 24, 32, 8) to probabilities (steps, classes).
     classes: Sequence[str]  # The classes of all annotated recordings, stored as JSON.
     held_out: Sequence[str]  # The recordings that were not trained on, stored as JSON.
-    has_timed_pairs: bool = False  # The setting `timed_pairs`, stored as JSON.
+    has_timed_pairs: bool = False  # Whether frames are paired by time, stored as JSON.
 
     def write(self, path: Path, stamp: Mapping[str, str]) -> None:
         texts = {name: msgspec.json.encode(getattr(self, name)).decode() for name in _METADATA}

@@ -36,7 +36,7 @@ class StepSettings(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkno
     completes_poses: bool = False  # Whether to impute missing keypoints.
     uses_video: bool = True  # False for a model of keypoints alone.
     is_for_network: bool = False  # Extract `video_network_inputs` instead of `step_features`.
-    has_timed_pairs: bool = False  # The setting `timed_pairs`, for `video_network_inputs`.
+    has_timed_pairs: bool = False  # Whether `video_network_inputs` pairs by time, not by count.
     drops_stray_points: bool = False  # Drop every pose that has too few keypoints.
     drops_stray_runs: bool = False  # Drop only long runs of such poses, see `stray_points`.
 

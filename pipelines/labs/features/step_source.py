@@ -87,7 +87,7 @@ class StepSource(msgspec.Struct, frozen=True):
             video.as_posix(), content, steps, seconds, fps, num_parts, tracks_path, crop_mode
         )
 
-    def for_video_network(self, has_timed_pairs: bool) -> Self:
+    def for_video_network(self, has_timed_pairs: bool = True) -> Self:
         """Return the `StepSource` of the video network's inputs, with the same steps and crops."""
         steps = msgspec.structs.replace(
             self.steps, is_for_network=True, has_timed_pairs=has_timed_pairs

@@ -70,7 +70,7 @@ def timed_pairs[Content](
 
 
 def pair_indices(num_frames: int, fps: float, num_pairs: int = NUM_PAIRS) -> IntArray:
-    """Return the frame indices of evenly spread pairs, for a student without `timed_pairs`.
+    """Return the frame indices of evenly spread pairs, for a stored student that counts frames.
 
     >>> pair_indices(62, 30.0, 3).tolist()
     [10, 12, 30, 32, 50, 52]

@@ -176,6 +176,7 @@ def network_parts(plan: Plan, target: str, stage: str) -> list[str]:
     """Return the video network's inputs for the recording of `stage`; [] without a network."""
     if not has_network(plan, target):
         return []
+    # The profile `frozen` may keep a stored network that counts frames.
     timed_pairs = plan.stages[train_network(plan, target)].settings.get("timed_pairs", False)
     return parts_of(
         plan, extract_steps(plan, source_of(plan, stage).for_video_network(timed_pairs))
@@ -195,8 +196,8 @@ def train_network(plan: Plan, target: str) -> Stage:
     settings = _recording_settings(plan, target, steps)
     del settings["dataset"]
     settings["recipe"] = plan.setting(preset, "video_network")
-    timed_pairs = settings["timed_pairs"] = plan.setting(preset, "timed_pairs") is not False
-    sources = [source.for_video_network(timed_pairs) for source in _sources(plan, target, steps)]
+    settings["timed_pairs"] = True  # Tells these networks from stored ones that count frames.
+    sources = [source.for_video_network() for source in _sources(plan, target, steps)]
     maps = [part for source in sources for part in parts_of(plan, extract_steps(plan, source))]
     return Stage(settings, maps=maps)
 
@@ -254,8 +255,7 @@ def _training(plan: Plan, target: str, steps: StepSettings, is_forced: bool = Fa
     parts = [part for source in sources for part in parts_of(plan, extract_steps(plan, source))]
     for source in sources if is_forced and not plan.datasets.is_dry else ():
         _remove_outdated_parts(source)
-        for timed_pairs in (True, False):
-            _remove_outdated_parts(source.for_video_network(timed_pairs))
+        _remove_outdated_parts(source.for_video_network())
     settings = _recording_settings(plan, target, steps)
     stage = Stage(settings, features=parts, looks_encoder=_encoder_file(plan, target))
     if has_network(plan, target):

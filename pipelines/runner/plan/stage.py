@@ -44,7 +44,6 @@ _FORMER_ARGUMENTS = {
     "looks_precision": "float32",
     "motion_height": UNHASHED_MOTION_HEIGHT,
     "moving_part": False,
-    "timed_pairs": False,
 }
 _FORMER = _FORMER_ARGUMENTS | {path: former.value for path, former in former_values().items()}
 # Maps a setting's dotted path, without list indices, to the value at which the setting is left out

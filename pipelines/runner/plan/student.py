@@ -17,7 +17,7 @@ INPUTS = "results/student/inputs"
 def extract_student_inputs(plan: Plan, preset: str, dataset: str) -> Stage:
     check_whole_videos(plan, dataset)
     settings = plan.sections(preset, "image_teacher.side_px")
-    settings["timed_pairs"] = plan.setting(preset, "timed_pairs") is not False
+    settings["timed_pairs"] = True  # Tells these inputs from stored ones that count frames.
     return Stage(settings, image_network=fetch_image_network(plan, preset))
 
 

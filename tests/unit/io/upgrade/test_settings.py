@@ -110,6 +110,7 @@ def test_a_key_that_the_product_asked_for_is_dropped(line):
         (f"format: {FORMAT + 1}", NewerFormatError),
         ("format: png", ConfigError),
         ("legacy_recipes: true", ConfigError),
+        ("presets: {cpu: {timed_pairs: false}}", ConfigError),
     ],
 )
 def test_a_file_that_cannot_be_followed_is_refused_and_stays(line, error):
@@ -145,3 +146,10 @@ def test_the_settings_of_the_removed_export_of_flow_are_dropped():
     Path("config.yaml").write_text("presets: {paper: {motion: {export: {format: png}, flow: {}}}}")
 
     assert default_layers() == [{"presets": {"paper": {"motion": {"flow": {}}}}}]
+
+
+@pytest.mark.parametrize("value", ["true", "null"])
+def test_a_request_for_timed_pairs_is_dropped(value):
+    Path("config.yaml").write_text(f"presets: {{laptop: {{timed_pairs: {value}}}}}")
+
+    assert default_layers() == [{"presets": {"laptop": {}}}]

@@ -208,11 +208,9 @@ def test_table_5_says_where_its_values_and_labels_come_from(make_plan, tmp_path)
     assert [rows[name]["source"] for name in ("random", "mars", "mers")] == ["", "", "ucf101"]
 
 
-@pytest.mark.parametrize(
-    ("preset", "address"), [("cpu", "7227caf9a7c6"), ("laptop_tables", "087f733392c1")]
-)
-def test_students_of_release_0_16_keep_their_inputs(make_plan, tmp_path, preset, address):
+@pytest.mark.parametrize("preset", ["cpu", "laptop_tables"])
+def test_students_have_the_hash_of_the_last_releases_timed_pairs(make_plan, tmp_path, preset):
     write_ucf101(tmp_path / "data/ucf101")
     plan = make_plan(targets={"ucf101": {"preset": preset}})
 
-    assert address in extract_student_inputs(plan, preset, "ucf101")
+    assert "7227caf9a7c6" in extract_student_inputs(plan, preset, "ucf101")

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import pyarrow as pa
+import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 from pipelines.features.embedding.table_paths import PathReader, StoredPath, path_writer
@@ -295,13 +296,23 @@ class FeatureTable:
         if "video_id" not in self._schema.names and "video_id" in names:
             sources["video_id"] = "video"
         theirs = [field.name for field in added if field.name in self._schema.names]
-        present = {*sources.values(), "video", *theirs} & {*self._schema.names}
+        present = {*sources.values(), "video", "start", "end", *theirs} & {*self._schema.names}
         for batch in filter(len, read_batches(self.path, sorted(present))):
             columns = {
                 _PLAIN_NAMES.get(name, name): self._column(batch, name, source)
                 for name, source in sources.items()
             }
+            if "start" in names:
+                columns |= self._times(batch)
             yield pa.record_batch(columns | {added_name(name): batch[name] for name in theirs})
+
+    def _times(self, batch: Batch) -> dict[str, pa.Array]:
+        """Return `start` and `end`. They are null for a whole video, also after `fillna(0)`."""
+        times = {name: self._column(batch, name, name) for name in ("start", "end")}
+        is_filled = pc.and_kleene(*(pc.equal(cells, 0) for cells in times.values())).fill_null(
+            False
+        )
+        return {name: pc.if_else(is_filled, None, cells) for name, cells in times.items()}
 
     def _column(self, batch: Batch, name: str, source: str) -> pa.Array:
         if source in batch.schema.names:

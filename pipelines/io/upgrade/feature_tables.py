@@ -10,6 +10,7 @@ from pipelines.io.upgrade.builtin_vectors import upgrade_stamp
 # The only metadata that pandas kept, if a user added a column and saved the table again.
 PANDAS_ATTRS = b"PANDAS_ATTRS"
 WAY_BACK = (
+    "If another program computed the vectors, save only the columns video and embedding. "
     "If release 0.17 wrote it, and pandas, Polars or DuckDB has dropped its metadata, no vector is "
     "lost. Embed one video into one.parquet with the same MODEL and options. Then copy that column "
     'in pandas: table["{0}"] = pd.read_parquet("one.parquet")["{0}"][0]'

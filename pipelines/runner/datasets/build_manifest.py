@@ -134,6 +134,9 @@ def without_untrimmed(
         "videos of your own, use the adapter csv"
     )
     check_skipped_share(untrimmed, len(clips), least=1, advice=advice)
+    if untrimmed:
+        first = untrimmed[0].detail
+        log.warning("Skipped %d untrimmed videos, such as %s. %s", len(untrimmed), first, advice)
     return clips, untrimmed
 
 

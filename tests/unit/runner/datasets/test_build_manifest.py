@@ -142,7 +142,7 @@ def test_classes_without_a_training_video_are_named():
     )
 
 
-def test_whole_videos_are_skipped_but_not_cuts_at_key_frames():
+def test_whole_videos_are_skipped_but_not_cuts_at_key_frames(caplog):
     def videos(*durations):
         return [
             SimpleNamespace(video_id=f"k/{one}", path=f"{one}.mp4", duration_seconds=one)
@@ -152,5 +152,6 @@ def test_whole_videos_are_skipped_but_not_cuts_at_key_frames():
     clips, (problem,) = without_untrimmed(videos(*[10, 14, 20] * 10, 300), 10)
 
     assert (len(clips), problem.video_id, problem.is_harmful) == (30, "k/300", True)
+    assert "Skipped 1 untrimmed videos, such as 300.mp4" in caplog.text
     with pytest.raises(TooManySkippedError, match=r"300\.mp4"):
         without_untrimmed(videos(10, 300), 10)

@@ -309,10 +309,11 @@ class FeatureTable:
     def _times(self, batch: Batch) -> dict[str, pa.Array]:
         """Return `start` and `end`. They are null for a whole video, also after `fillna(0)`."""
         times = {name: self._column(batch, name, name) for name in ("start", "end")}
-        is_filled = pc.and_kleene(*(pc.equal(cells, 0) for cells in times.values())).fill_null(
-            False
-        )
-        return {name: pc.if_else(is_filled, None, cells) for name, cells in times.items()}
+        is_filled = pc.and_(pc.equal(*times.values()), pc.less_equal(times["end"], 0))
+        return {
+            name: pc.if_else(is_filled.fill_null(False), None, cells)
+            for name, cells in times.items()
+        }
 
     def _column(self, batch: Batch, name: str, source: str) -> pa.Array:
         if source in batch.schema.names:

@@ -373,18 +373,18 @@ def test_a_table_of_0_17_grows_wherever_its_project_is(transfer, spell, tmp_path
     assert pd.read_parquet(path)["status"].tolist() == ["ok", "blurred"]
 
 
-@pytest.mark.parametrize("every", [None, 1])
-def test_filling_the_empty_cells_of_a_merged_table_changes_no_time(every):
+@pytest.mark.parametrize(("every", "value"), [(None, 0), (None, -1), (1, 0)])
+def test_filling_the_empty_cells_of_a_merged_table_changes_no_time(every, value):
     embed("videos", TABLE, every)
     before, notes = hits(), pd.DataFrame({"video": VIDEOS[:1], "count": 3})
-    edit(lambda rows: rows.merge(notes, how="left").fillna(0))
+    edit(lambda rows: rows.merge(notes, how="left").fillna(value))
 
     assert hits() == before
     write_video("videos/c.avi", 2)
     assert {video for video, _ in embed("videos", TABLE, every)} == {"videos/c.avi"}
     rows = pd.read_parquet(TABLE)
     assert rows["end"].isna().all() == (every is None)
-    assert rows.groupby("video")["count"].first().tolist()[:2] == [3, 0]
+    assert rows.groupby("video")["count"].first().tolist()[:2] == [3, value]
 
 
 def test_a_table_of_0_17_without_metadata_is_repaired_as_its_refusal_says():

@@ -128,9 +128,9 @@ def _list_clips(
     if not is_vouched_for and (short := unchecked_clips(dataset, videos or (), options.recording)):
         raise DatasetError(
             f"expected to search the pretraining videos of {name} for the clips, but {len(short)} "
-            f"are under {MIN_CLIP_SECONDS} s, too short to be found: {listed(short, 3)}. Name each "
-            "clip's group like its recording's file; or, if no clip comes from those videos, say "
-            f"so with {option('new_clips')}"
+            f"are under {MIN_CLIP_SECONDS} s, too short to be found: {listed(short, 3)}. If no "
+            f"clip comes from those videos, say so with {option('new_clips')}. If some do, name "
+            "each clip's group like its recording's file"
         )
     return dataset, videos is not None
 

@@ -17,6 +17,7 @@ from pipelines.features.flow.methods import build_flow
 from pipelines.settings.motion import FlowConfig, RaftParameters, Tvl1Parameters
 
 SCORES = Path(__file__).parents[1] / "scores/flow_methods.csv"
+NUM_RUNS = 3  # The fastest counts. The first also loads the compiled kernels.
 DEEP = FlowConfig(tvl1=Tvl1Parameters(num_scales="auto"))
 METHODS = {
     "tvl1": ("tvl1", FlowConfig()),
@@ -40,10 +41,11 @@ def main(folder: Path, weights: str) -> None:
         for names, truth in truths.items():
             images = (cv2.imread(str(folder / f"{n}.png"), cv2.IMREAD_COLOR_RGB) for n in names)
             pair = [np.asarray(image, np.uint8) for image in images]
-            next(iter(flow([image[:128, :128].copy() for image in pair])))  # Load compiled kernels.
-            start = time.process_time()
-            (field,) = flow(pair)
-            milliseconds = 1000 * (time.process_time() - start)
+            milliseconds = np.inf
+            for _ in range(NUM_RUNS):
+                start = time.process_time()
+                (field,) = flow(pair)
+                milliseconds = min(milliseconds, 1000 * (time.process_time() - start))
             is_known = (abs(truth) < 1e6).all(axis=2)
             errors = np.linalg.norm(np.moveaxis(field, 0, 2)[is_known] - truth[is_known], axis=1)
             motion = np.linalg.norm(truth[is_known], axis=1).mean()

@@ -6,7 +6,7 @@ from pathlib import Path
 
 # The package version, repeated in CITATION.cff. Changing it reruns no job; see
 # `provenance.results_version`. Between releases, it is the next release's development version.
-__version__ = "0.18.0.dev0"
+__version__ = "0.18.0"
 
 # The file that holds the git commit, relative to the package's parent. In a clone it has a
 # placeholder, which setup.py and `git archive` replace.
